@@ -73,7 +73,7 @@ FOLDERS_changeagent-discovery     := discovery protocol common
 FOLDERS_changeagent-checkpointer  := checkpointer client/sqlite client/config client/c protocol common
 FOLDERS_changeagent-gateway       := gateway $(DELIVERY_SHARED) doctor client/config client/c protocol common
 FOLDERS_changeagent-validator     := validator protocol common
-FOLDERS_changeagent-outbox        := outbox client/config client/c protocol common
+FOLDERS_changeagent-outbox        := outbox client/program client/config client/c protocol common
 FOLDERS_changeagent               := cmd/changeagent authority delivery doctor client/program client/sqlite client/config client/c protocol common
 
 PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-api changeagent-discovery changeagent \
@@ -120,7 +120,7 @@ $(OUT)/libcommands.a: $(call objects,cmd/changeagent)
 # The console and the schema are compiled in. The assembler reads them, which ccache cannot see.
 $(OUT)/gateway/handlers/page_files.o $(OUT)/outbox/outbox_schema.o: export CCACHE_DISABLE := 1
 $(OUT)/gateway/handlers/page_files.o: $(shell find gateway/ui -type f)
-$(OUT)/outbox/outbox_schema.o: outbox/schema.sql
+$(OUT)/outbox/outbox_schema.o: $(wildcard outbox/sql/*.sql)
 
 # The one place that knows the version is the file VERSION.
 $(OUT)/common/version.o: CFLAGS_ALL += -DCHANGEAGENT_VERSION='"$(shell cat VERSION)"'

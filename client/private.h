@@ -7,6 +7,7 @@
 #define CLIENT_PRIVATE_H
 
 #include "client/changeagent.h"
+#include "common/err.h"
 
 /* Returns true if a node could not read its data. Such an error fails the call, but a long-running
  * program should pause and try again, because nodes repair themselves. */
@@ -110,6 +111,9 @@ enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body);
  * this right after the put has begun, before the next ca_poll. */
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
 
+/* Returns the error with which a node has last refused a put that is being retried, or ERR_NONE. */
+enum err put_last_refusal(struct ca *ca, uint64_t number);
+
 /* Later calls of ca_list, ca_list_keys, ca_scan, ca_scan_at, ca_get_key_at, ca_history and
  * watch_step ask the node to end each page after about `limit_us` of work. They also increase
  * *cpu_us by the CPU time that the node reports. A node may ignore the limit and report no time. A
@@ -146,6 +150,10 @@ enum ca_code newest_change_find(struct ca *ca, const struct key_filter *keys,
 struct consumer_report;
 enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
                                  struct ca_result *result);
+
+/* Tells a node that this watcher is running, and does not wait. All callers with one name count as
+ * one process. Returns false if no node is ready. */
+bool consumer_send_heartbeat(struct ca *ca, const char *name, const char *prefix);
 
 /* Declares that the stored position of this consumer, or with NULL of all consumers, has survived
  * every restore and failover. Returns the errors of ca_consumer_set, or CA_NOT_FOUND. */

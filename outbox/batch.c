@@ -37,6 +37,8 @@ uint64_t batch_choose(const struct batch_row *rows, uint32_t count, uint32_t tra
     if (sorted[0].last_id > end)
         return sorted[0].xid;
     for (uint32_t i = 0; i < count && sorted[i].last_id <= end; i++) {
+        if (sorted[i].xid != sorted[0].xid && (sorted[0].is_repair || sorted[i].is_repair))
+            break;
         batch->transactions += sorted[i].xid != previous;
         previous = sorted[i].xid;
         if (batch->transactions > transactions_max) {

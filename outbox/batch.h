@@ -22,6 +22,7 @@ struct batch_row {
      * module. */
     uint64_t last_id;
     uint64_t bytes; /* the size of the row's strings and data */
+    bool is_repair; /* its transaction gets a put of its own, because it may be dropped */
 };
 
 struct batch {

@@ -125,7 +125,7 @@ static void ignore_notice(void *owner, const char *text)
 
 /* Connects to the database. The connection string `postgres` is passed as "dbname". libpq lets
  * later keywords override earlier ones, so the keywords before "dbname" are only defaults. */
-static PGconn *connect_to(const char *postgres)
+PGconn *database_connect(const char *postgres)
 {
     const char *const words[] = {"connect_timeout",
                                  "tcp_user_timeout",
@@ -138,7 +138,9 @@ static PGconn *connect_to(const char *postgres)
                                  NULL};
     const char *const values[] = {"10",     "10000", "5", "5", "read-write", "changeagent-outbox",
                                   postgres, "UTF8",  NULL};
-    return PQconnectdbParams(words, values, 1);
+    PGconn *connection = PQconnectdbParams(words, values, 1);
+    PQsetNoticeProcessor(connection, ignore_notice, NULL);
+    return connection;
 }
 
 /* Detects a connection pooler by comparing the backend's process id with the id announced on
@@ -164,12 +166,11 @@ static enum err identify(struct database *database)
 
 enum err database_open(struct database *database, const char *postgres)
 {
-    database->connection = connect_to(postgres);
+    database->connection = database_connect(postgres);
     if (PQdb(database->connection) != NULL)
         snprintf(database->name, sizeof database->name, "%s", PQdb(database->connection));
     if (PQstatus(database->connection) != CONNECTION_OK)
         return fail(database, PQerrorMessage(database->connection), NULL);
-    PQsetNoticeProcessor(database->connection, ignore_notice, NULL);
     database->filenode = 0;
     TRY(detect_pooler(database));
     TRY(identify(database));
@@ -410,7 +411,8 @@ static uint32_t copy_rows(struct database *database, struct batch_row rows[BATCH
     int count = PQntuples(result);
     for (int i = 0; i < count && i < BATCH_ROWS_MAX; i++)
         rows[i] = (struct batch_row){database_number(result, i, 0), database_number(result, i, 1),
-                                     database_number(result, i, 2), database_number(result, i, 3)};
+                                     database_number(result, i, 2), database_number(result, i, 3),
+                                     *PQgetvalue(result, i, 4) != 0};
     if (count > 0 && rows[count - 1].id > database->newest)
         database->newest = rows[count - 1].id;
     return (uint32_t)count;

@@ -16,7 +16,8 @@
 
 /* See ledger.h. */
 struct ledger {
-    bool is_known, has_columns, may_park, may_supersede; /* what the schema and the grants allow */
+    /* What the schema and the grants allow. */
+    bool is_known, has_columns, knows_repairs, may_park, may_supersede;
     /* Row-level security may hide rows of any table, may hide rows of the outbox, or certainly
      * hides all rows of the outbox. */
     bool may_hide_rows, may_hide_outbox, hides_outbox;
@@ -26,6 +27,9 @@ struct ledger {
     char waiting[CURSOR_TEXT_MAX], judged[CURSOR_TEXT_MAX];
     bool is_lost;               /* the changes after `shared_id` may be lost */
     uint64_t shared_id, parked; /* `parked` does not count rows that are superseded */
+    /* The newest row of the outbox at `timed_ms`, or 0. It is replaced when it has left. */
+    uint64_t timed_id, timed_ms, waited_ms;
+    char identity[9]; /* that of the database in the last report of any relay, or empty */
 };
 
 struct database {
@@ -68,6 +72,9 @@ struct noted_put {
 
 /* Returns the xid of the rows, or 0 if they belong to several transactions. */
 uint64_t noted_put_only_xid(const struct noted_put *put);
+
+/* Returns a connection to a server that accepts writes. The caller checks its status. */
+PGconn *database_connect(const char *postgres);
 
 /* Connects with the libpq connection string `postgres`. On failure, logs the details and returns
  * ERR_CLOSED. */

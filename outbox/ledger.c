@@ -1,7 +1,9 @@
 #include "outbox/ledger.h"
 
+#include "common/clock.h"
 #include "common/text.h"
 #include "common/utf8.h"
+#include "outbox/statements.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,7 +20,19 @@ static const char read_schema[] =
     "EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('changeagent.rejected') "
     "AND (relreplident = 'f' OR pg_get_replica_identity_index(oid) IS NOT NULL)) "
     "OR NOT EXISTS (SELECT FROM pg_publication_tables JOIN pg_publication USING (pubname) "
-    "WHERE pubupdate AND schemaname = 'changeagent' AND tablename = 'rejected')";
+    "WHERE pubupdate AND schemaname = 'changeagent' AND tablename = 'rejected'), "
+    "EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'changeagent.relay'::regclass "
+    "AND attname = 'dropped' AND has_table_privilege(attrelid, 'SELECT') "
+    "AND has_table_privilege(attrelid, 'UPDATE'))";
+static const char find_tables[] =
+    "SELECT CASE WHEN pg_relation_size(to_regclass('changeagent.published')) > 0 "
+    "THEN has_table_privilege(to_regclass('changeagent.tables'), 'SELECT') OR EXISTS ("
+    "SELECT FROM pg_trigger WHERE tgfoid = (SELECT to_regproc('changeagent.capture'))) END IS TRUE";
+static const char find_timed[] =
+    "SELECT coalesce((SELECT min(id) FROM changeagent.outbox WHERE id BETWEEN $1 AND $1), "
+    "(SELECT max(id) FROM changeagent.outbox))";
+static const char read_identity[] = "SELECT min(identity) FROM changeagent.relay";
+static const char write_identity[] = "UPDATE changeagent.relay SET identity = $1 WHERE only_row";
 static const char write_verdict[] =
     "UPDATE changeagent.relay SET lost = least(lost, $3::bigint), "
     "sent = CASE WHEN sent = $1 THEN nullif($2, '') ELSE sent END WHERE only_row";
@@ -32,7 +46,24 @@ static const char park[] =
     "WITH moved AS (DELETE FROM changeagent.outbox WHERE xid = $1::xid8 RETURNING *) "
     "INSERT INTO changeagent.rejected (" ROW_COLUMNS ", reason) "
     "SELECT " ROW_COLUMNS ", $2 FROM moved";
+static const char drop[] = "DELETE FROM changeagent.outbox WHERE xid = $1::xid8 AND " IS_REPAIR;
+static const char count_dropped[] =
+    "UPDATE changeagent.relay SET dropped = dropped + $1, drop_error = $2 WHERE only_row";
 // clang-format on
+
+static enum err time_a_row(struct database *database)
+{
+    struct ledger *ledger = &database->ledger;
+    char text[24];
+    snprintf(text, sizeof text, "%" PRId64, (int64_t)ledger->timed_id);
+    TRY(database_run(database, find_timed, 1, (const char *const[]){text}));
+    uint64_t id = database_number(database->result, 0, 0);
+    if (id != ledger->timed_id || id == 0)
+        ledger->timed_ms = clock_now_ms();
+    ledger->timed_id = id;
+    ledger->waited_ms = clock_now_ms() - ledger->timed_ms;
+    return ERR_NONE;
+}
 
 enum err ledger_read(struct database *database)
 {
@@ -41,12 +72,19 @@ enum err ledger_read(struct database *database)
     ledger->has_columns = *PQgetvalue(database->result, 0, 0) != 0;
     ledger->may_park = *PQgetvalue(database->result, 0, 1) != 0;
     ledger->may_supersede = ledger->may_park && *PQgetvalue(database->result, 0, 2) != 0;
+    ledger->knows_repairs = *PQgetvalue(database->result, 0, 3) != 0;
     ledger->is_known = true;
     TRY(database_begin(database));
     TRY(database_read_policies(database));
     ledger->is_lost = false;
     ledger->parked = 0;
     TRY(database_read_sent(database));
+    TRY(time_a_row(database));
+    if (ledger->knows_repairs) {
+        TRY(database_run(database, read_identity, 0, NULL));
+        snprintf(ledger->identity, sizeof ledger->identity, "%s",
+                 PQgetvalue(database->result, 0, 0));
+    }
     if (ledger->may_park) {
         TRY(database_run(database, count_parked, 0, NULL));
         ledger->parked = database_number(database->result, 0, 0);
@@ -86,16 +124,23 @@ static void copy_reason(const struct database *database, const char *reason, cha
             *text = '?';
 }
 
+/* Begins a transaction that clears the note of `put`. No row changes if that has been replaced. */
+static enum err begin_removal(struct database *database, const struct noted_put *put, char xid[24])
+{
+    char txid[2 * sizeof put->write.txid + 1];
+    hex_encode(put->write.txid, sizeof put->write.txid, txid);
+    snprintf(xid, 24, "%" PRIu64, noted_put_only_xid(put));
+    TRY(database_begin(database));
+    return database_run(database, clear_note, 1, (const char *const[]){txid});
+}
+
 enum err ledger_park(struct database *database, const struct noted_put *put, const char *reason,
                      uint64_t *count)
 {
-    char txid[2 * sizeof put->write.txid + 1], xid[24], text[256];
-    hex_encode(put->write.txid, sizeof put->write.txid, txid);
-    snprintf(xid, sizeof xid, "%" PRIu64, noted_put_only_xid(put));
+    char xid[24], text[256];
     *count = 0;
-    TRY(database_begin(database));
+    TRY(begin_removal(database, put, xid));
     copy_reason(database, reason, text);
-    TRY(database_run(database, clear_note, 1, (const char *const[]){txid}));
     if (database_rows_changed(database) == 1) {
         TRY(database_run(database, count_rows, 1, (const char *const[]){xid}));
         *count = database_number(database->result, 0, 0);
@@ -104,4 +149,39 @@ enum err ledger_park(struct database *database, const struct noted_put *put, con
             return database_fail_without_effect(database, "moving rows to changeagent.rejected");
     }
     return database_run(database, "COMMIT", 0, NULL);
+}
+
+enum err ledger_drop(struct database *database, const struct noted_put *put, const char *error,
+                     uint64_t *count)
+{
+    char xid[24];
+    *count = 0;
+    TRY(begin_removal(database, put, xid));
+    if (database_rows_changed(database) == 1) {
+        TRY(database_run(database, drop, 1, (const char *const[]){xid}));
+        *count = database_rows_changed(database);
+        if (*count == 0)
+            return database_fail_without_effect(database, "DELETE on changeagent.outbox");
+        TRY(database_run(database, count_dropped, 2,
+                         (const char *const[]){PQcmdTuples(database->result), error}));
+    }
+    return database_run(database, "COMMIT", 0, NULL);
+}
+
+enum err ledger_record_identity(struct database *database)
+{
+    if (!database->ledger.knows_repairs ||
+        strcmp(database->ledger.identity, database->identity) == 0)
+        return ERR_NONE;
+    TRY(database_begin(database));
+    TRY(database_run(database, write_identity, 1, (const char *const[]){database->identity}));
+    memcpy(database->ledger.identity, database->identity, sizeof database->identity);
+    return database_run(database, "COMMIT", 0, NULL);
+}
+
+enum err ledger_has_tables(struct database *database, bool *has)
+{
+    TRY(database_run(database, find_tables, 0, NULL));
+    *has = *PQgetvalue(database->result, 0, 0) != 0;
+    return ERR_NONE;
 }

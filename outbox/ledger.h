@@ -22,4 +22,14 @@ MUST_USE enum err ledger_record_verdict(struct database *database, const char *c
 MUST_USE enum err ledger_park(struct database *database, const struct noted_put *put,
                               const char *reason, uint64_t *count);
 
+/* Like ledger_park, for the rows of a repair, which are deleted and counted. */
+MUST_USE enum err ledger_drop(struct database *database, const struct noted_put *put,
+                              const char *error, uint64_t *count);
+
+/* Stores the identity of the database, after a report with that identity has been sent. */
+MUST_USE enum err ledger_record_identity(struct database *database);
+
+/* Finds out whether the database may have published tables. This needs no grant. */
+MUST_USE enum err ledger_has_tables(struct database *database, bool *has);
+
 #endif

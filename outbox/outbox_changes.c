@@ -3,7 +3,7 @@
 #include <arpa/inet.h>
 
 /* Columns of READ_ROWS. */
-enum { ID, XID, TYPE, KEY, DELETE, CTYPE, DATA, TAG_COUNT, TEXTS };
+enum { ID, XID, TYPE, KEY, DELETE, CTYPE, DATA, TAG_COUNT, TEXTS, IS_REPAIR };
 
 /* A binary text[] starts with a header (number of dimensions, flags, element type). The length and
  * first index of its single dimension follow, and then the size and bytes of each element. */
@@ -72,6 +72,7 @@ void outbox_changes_read(const struct database *database, struct outbox_changes 
     const PGresult *result = database->rows;
     reserve(result, changes);
     const char **references = changes->references;
+    changes->is_repair = database->ledger.knows_repairs && PQntuples(result) > 0;
     for (int row = 0; row < PQntuples(result) && row < BATCH_ROWS_MAX; row++) {
         struct span data = value_of(result, row, DATA);
         uint32_t tags = (uint32_t)database_number(result, row, TAG_COUNT);
@@ -87,6 +88,7 @@ void outbox_changes_read(const struct database *database, struct outbox_changes 
             .data = {data.data, data.size},
         };
         references += texts;
+        changes->is_repair &= *PQgetvalue(result, row, IS_REPAIR) != 0;
     }
 }
 
@@ -96,4 +98,13 @@ void outbox_changes_close(struct outbox_changes *changes)
     bytes_free(changes->references);
     changes->references = NULL;
     changes->count = 0;
+}
+
+struct span outbox_changes_id_of(const struct ca_row *row)
+{
+    struct ca_bytes headers = row->headers, name, value;
+    while (ca_header_next(&headers, &name, &value))
+        if (span_is(SPAN_OF(name), "outbox-id"))
+            return SPAN_OF(value);
+    return SPAN("", 0);
 }

@@ -1,5 +1,7 @@
 #include "outbox/outbox_options.h"
 
+#include "common/quantity.h"
+
 #include <libpq-fe.h>
 #include <stdio.h>
 
@@ -17,6 +19,9 @@ const struct option outbox_option_table[] = {
     OPTION("on_rejection", on_rejection, OPTION_TEXT, "wait", 0, 0,
            "what to do with a transaction that a validator rejects: wait, which stops all later "
            "rows, or park, which moves its rows to changeagent.rejected"),
+    OPTION("compare_every", compare_every, OPTION_TEXT, "1d", 0, 0,
+           "longest interval between comparisons of a published table with the log; with 0, the "
+           "relay only adds the rows of a new table"),
     OPTION_END,
 };
 
@@ -67,5 +72,7 @@ enum err outbox_options_check(struct outbox_options *options)
     options->parks = strcmp(options->on_rejection, "park") == 0;
     if (!options->parks && strcmp(options->on_rejection, "wait") != 0)
         return refuse("on_rejection", "must be wait or park");
+    if (!quantity_parse(SPAN_TEXT(options->compare_every), UNIT_S, &options->compare_every_s))
+        return refuse("compare_every", "must be a duration such as 6h, or 0 to turn it off");
     return check_client(&options->client);
 }

@@ -6,9 +6,9 @@
 
 struct outbox_options {
     struct client_config client;
-    const char *postgres, *on_rejection;
+    const char *postgres, *on_rejection, *compare_every;
     bool parks; /* from `on_rejection` */
-    uint64_t poll_ms;
+    uint64_t poll_ms, compare_every_s;
 };
 
 extern const struct option outbox_option_table[];

@@ -1,8 +1,12 @@
 #include "outbox/outbox_schema.h"
 
+/* The first file begins a transaction, and the last one commits it. */
 __asm__(".pushsection .rodata\n"
         "schema_text:\n"
-        ".incbin \"outbox/schema.sql\"\n"
+        ".irp file, outbox, rendering, capture, publish, compare, rights\n"
+        ".incbin \"outbox/sql/\\file\\().sql\"\n"
+        ".ascii \"\\n\"\n"
+        ".endr\n"
         ".byte 0\n"
         ".popsection\n");
 extern const char schema_text[];

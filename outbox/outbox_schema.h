@@ -2,6 +2,6 @@
 #ifndef OUTBOX_OUTBOX_SCHEMA_H
 #define OUTBOX_OUTBOX_SCHEMA_H
 
-const char *outbox_schema(void); /* returns the contents of schema.sql */
+const char *outbox_schema(void); /* returns the contents of the files in sql/ */
 
 #endif

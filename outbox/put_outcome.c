@@ -1,5 +1,6 @@
 #include "outbox/put_outcome.h"
 
+#include "client/private.h"
 #include "common/log.h"
 #include "common/text.h"
 
@@ -22,22 +23,13 @@ static enum put_outcome arrive(struct noted_put *put, const char *cursor)
     return PUT_ARRIVED;
 }
 
-static bool has_id(const struct ca_row *row, const char *id)
-{
-    struct ca_bytes headers = row->headers, name, value;
-    while (ca_header_next(&headers, &name, &value))
-        if (name.size == 9 && memcmp(name.data, "outbox-id", 9) == 0 && value.size == strlen(id) &&
-            memcmp(value.data, id, value.size) == 0)
-            return true;
-    return false;
-}
-
 static bool is_same(const struct ca_row *row, const struct ca_change *change, const char *id)
 {
     size_t key_size = change->key != NULL ? strlen(change->key) : 0;
     return row->type == change->type && row->data_size == change->data.size &&
            row->key.size == key_size &&
-           (key_size == 0 || memcmp(row->key.data, change->key, key_size) == 0) && has_id(row, id);
+           (key_size == 0 || memcmp(row->key.data, change->key, key_size) == 0) &&
+           span_is(outbox_changes_id_of(row), id);
 }
 
 /* Determines the outcome of a put by searching the log, because the cluster keeps outcomes only for
@@ -90,6 +82,35 @@ static enum put_outcome settle(struct ca *ca, struct noted_put *put,
     return changes->count > 0 ? search_log(ca, put, &changes->at[0], error) : PUT_REFUSED;
 }
 
+/* Other rows would wait with a repair, so it waits neither for a quota nor for a validator that is
+ * down. */
+static enum put_outcome send_repair(struct ca *ca, struct noted_put *put,
+                                    const struct outbox_changes *changes, struct ca_error *error)
+{
+    struct ca_result result;
+    uint64_t number;
+    enum err refusal = ERR_NONE;
+    if (ca_put_begin(ca, &put->write, changes->at, changes->count, NULL, &number) != CA_OK) {
+        *error = *ca_last_error(ca);
+        return settle(ca, put, changes, error);
+    }
+    while (ca_next(ca, &result) != CA_OK) {
+        enum err last = put_last_refusal(ca, number);
+        if ((last == ERR_QUOTA || last == ERR_VALIDATOR) && ca_cancel(ca, number) == CA_OK)
+            refusal = last;
+        else
+            ca_poll(ca, 10);
+    }
+    if (result.error.code == CA_OK)
+        return arrive(put, result.cursor);
+    *error = result.error;
+    if (refusal != ERR_NONE) {
+        span_to_string(error->name, sizeof error->name, SPAN_TEXT(err_name(refusal)));
+        span_to_string(error->detail, sizeof error->detail, SPAN_TEXT(err_sentence(refusal)));
+    }
+    return settle(ca, put, changes, error);
+}
+
 enum put_outcome put_send(struct ca *ca, struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error)
 {
@@ -97,6 +118,8 @@ enum put_outcome put_send(struct ca *ca, struct noted_put *put,
         *error = (struct ca_error){.code = CA_REFUSED, .name = "E_ABORTED"};
         return settle(ca, put, changes, error);
     }
+    if (changes->is_repair)
+        return send_repair(ca, put, changes, error);
     struct ca_result result;
     if (ca_put_named(ca, &put->write, changes->at, changes->count, &result) == CA_OK)
         return arrive(put, result.cursor);

@@ -9,12 +9,15 @@
 #include "outbox/outbox_schema.h"
 #include "outbox/put_outcome.h"
 #include "outbox/review.h"
+#include "outbox/tables/table_command.h"
+#include "outbox/tables/table_monitor.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
 enum { RETRY_MS = 1000, FIRST_RESEND_MS = 20, STUCK_MS = 5000, PUT_MS = 10000 };
+enum { REPAIR_POLL_MS = 3, REPAIR_GAP_MS = 300 };
 
 static const char WORKS[] = "relay_works";
 
@@ -30,6 +33,9 @@ struct relay {
     char waits_for[64]; /* the event that note_wait logged last */
     uint64_t stuck_id;  /* the first row of the transaction that the log rejects, or 0 */
     struct review review;
+    struct table_monitor monitor;
+    uint64_t find_tables_ms; /* when to look again whether the monitor is needed */
+    uint64_t repaired_ms;    /* the time of the last put of a repair */
 };
 
 static void pause_ms(uint64_t ms)
@@ -112,6 +118,19 @@ static enum err park(struct relay *relay, const struct ca_error *error)
     return ERR_NONE;
 }
 
+/* The next comparison finds these rows again, so they need not stop any others. */
+static enum err drop_repair(struct relay *relay, const struct ca_error *error)
+{
+    uint64_t count;
+    TRY(ledger_drop(&relay->database, &relay->put, error->name, &count));
+    if (count > 0)
+        log_warn("repair_dropped", kv_u64("rows", count), kv_text("error", error->name),
+                 kv_text("detail", error->detail));
+    on_done(relay);
+    relay->put = (struct noted_put){0};
+    return ERR_NONE;
+}
+
 /* Pauses for between half of `limit_ms` and all of it. Relays behind a pool send the same put, and
  * after equal pauses the rejection of one attempt would keep cancelling the other. */
 static void pause_randomly(uint64_t limit_ms)
@@ -136,6 +155,9 @@ static enum err send_noted(struct relay *relay)
         pause_randomly(resend_ms);
         resend_ms = min_u64(2 * resend_ms, RETRY_MS);
     }
+    if ((outcome == PUT_REJECTED || outcome == PUT_REFUSED) && relay->changes.is_repair &&
+        noted_put_only_xid(&relay->put) != 0 && strcmp(error.name, "E_ABORTED") != 0)
+        return drop_repair(relay, &error);
     if (outcome == PUT_REJECTED && relay->options.parks && noted_put_only_xid(&relay->put) != 0)
         return park(relay, &error);
     if (outcome == PUT_ARRIVED) {
@@ -170,7 +192,28 @@ static bool is_behind(const struct relay *relay)
 {
     const struct batch *batch = &relay->put.batch;
     return batch->count >= BATCH_ROWS_MAX / 2 || batch->unfinished != 0 ||
-           2 * batch->transactions >= relay->transactions_max;
+           relay->changes.is_repair || 2 * batch->transactions >= relay->transactions_max;
+}
+
+/* A repair waits for each of its chunks before it writes the next. */
+static void pause_for_rows(const struct relay *relay)
+{
+    bool is_repairing = clock_now_ms() < relay->repaired_ms + REPAIR_GAP_MS;
+    pause_ms(is_repairing ? REPAIR_POLL_MS : relay->options.poll_ms);
+}
+
+/* The monitor needs a second connection, so it starts only when a table has been published. */
+static enum err monitor_tables(struct relay *relay)
+{
+    struct table_monitor *monitor = &relay->monitor;
+    char text[sizeof relay->review.tables];
+    if (table_monitor_take_report(monitor, text))
+        review_set_tables(&relay->review, text);
+    if (monitor->worker.started || clock_now_ms() < relay->find_tables_ms)
+        return ERR_NONE;
+    TRY(ledger_has_tables(&relay->database, &relay->review.awaits_tables));
+    relay->find_tables_ms = clock_now_ms() + RETRY_MS;
+    return relay->review.awaits_tables ? table_monitor_start(monitor, &relay->options) : ERR_NONE;
 }
 
 static enum err connect_if_closed(struct relay *relay)
@@ -187,14 +230,17 @@ static enum err step(struct relay *relay)
     struct noted_put *put = &relay->put;
     struct ca_write write;
     TRY(connect_if_closed(relay));
+    TRY(monitor_tables(relay));
     TRY(review_run(&relay->review, &relay->database, relay->ca));
+    relay->monitor.is_pooled = relay->database.is_pooled;
+    relay->monitor.is_active = true;
     if (put->batch.count == 0) {
         bool has_rows;
         end_stuck(relay); /* the operator may have deleted the rows */
         TRY(database_has_rows(&relay->database, &has_rows));
         note_wait(relay, WORKS, "");
         if (!has_rows) {
-            pause_ms(relay->options.poll_ms);
+            pause_for_rows(relay);
             return ERR_NONE;
         }
     }
@@ -205,8 +251,10 @@ static enum err step(struct relay *relay)
         return ERR_NONE;
     outbox_changes_read(&relay->database, &relay->changes);
     TRY(send_noted(relay));
+    if (relay->changes.is_repair)
+        relay->repaired_ms = clock_now_ms();
     if (put->cursor[0] != '\0' && !is_behind(relay))
-        pause_ms(relay->options.poll_ms);
+        pause_for_rows(relay);
     return ERR_NONE;
 }
 
@@ -235,8 +283,10 @@ static int run(struct relay *relay)
         enum err err = step(relay);
         if (err == ERR_NOT_FOUND)
             return EXIT_CONFIG;
-        if (err == ERR_LOCKED)
+        if (err == ERR_LOCKED) {
+            relay->monitor.is_active = false;
             note_wait(relay, "relay_waits", "another relay is active for this database");
+        }
         review_note_step(&relay->review, database, relay->ca, err);
         if (err != ERR_NONE)
             pause_ms(RETRY_MS);
@@ -258,7 +308,6 @@ static int open_client(struct relay *relay)
 {
     const struct ca_options options = {.timeout_ms = PUT_MS, .linearizable = true, .log = log_line};
     enum ca_code code = client_config_open(&relay->options.client, &options, &relay->ca);
-    client_config_close(&relay->options.client);
     if (code == CA_OK) {
         timeout_restart_on_progress(relay->ca);
         puts_waive_order(relay->ca);
@@ -269,23 +318,35 @@ static int open_client(struct relay *relay)
     return EXIT_CONFIG;
 }
 
+static const char about[] =
+    "relays committed rows from a PostgreSQL outbox table to the log\n\n"
+    "  --schema                    print the SQL that creates the tables, then exit\n"
+    "  --compare [PATTERN]         compare published tables with the log, then exit with 0 if "
+    "they\n"
+    "                              are equal, 1 if they differ, or 2 if that cannot be told\n"
+    "  --repair [PATTERN]          the same, but first write the differences; needs a running "
+    "relay\n"
+    "  --delete N                  let --repair delete up to N keys of each table";
+
 int relay_main(int argc, char **argv)
 {
     static struct relay relay = {.transactions_max = BATCH_ROWS_MAX};
     static const struct option *const tables[] = {outbox_option_table, NULL};
+    struct table_command command = {0};
     bool done;
     service_fix_inherited();
     if (argc == 2 && strcmp(argv[1], "--schema") == 0)
         return fputs(outbox_schema(), stdout) < 0 || fflush(stdout) != 0 ? EXIT_STORAGE : EXIT_DONE;
-    if (options_read(tables, "changeagent-outbox",
-                     "relays committed rows from a PostgreSQL outbox table to the log\n\n  "
-                     "--schema                    print the SQL that creates the tables, then exit",
-                     argc, argv, &relay.options, &done) != ERR_NONE)
+    if (table_command_parse(&command, &argc, argv) != ERR_NONE ||
+        options_read(tables, "changeagent-outbox", about, argc, argv, &relay.options, &done) !=
+            ERR_NONE)
         return EXIT_CONFIG;
     if (done && argc == 2)
         return EXIT_DONE; /* --help, --version */
     if (outbox_options_check(&relay.options) != ERR_NONE)
         return EXIT_CONFIG;
+    if (command.is_given && !done)
+        return table_command_run(&command, &relay.options);
     if (open_client(&relay) != EXIT_DONE)
         return EXIT_CONFIG;
     if (done)

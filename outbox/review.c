@@ -2,6 +2,7 @@
 
 #include "client/operate.h"
 #include "client/private.h"
+#include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
@@ -14,7 +15,7 @@
 
 enum { REVIEW_MS = 10000, CHECK_MS = 5000, RENEW_MS = 3600000, FAILURES_TO_REPORT = 3 };
 enum { HEALTHY_CHECK_MS = 30000 }; /* a waiting relay may have left the report of its own failure */
-enum { NAME_SIZE = CONSUMER_LONG_NAME_MAX + 1 };
+enum { LAG_MS = 30000, HEALTH_RETRY_MS = 600000, NAME_SIZE = CONSUMER_LONG_NAME_MAX + 1 };
 
 static const char FAILS[] = "cannot use its database";
 
@@ -49,7 +50,7 @@ static enum err judge_sent(struct database *database, struct ca *ca)
         log_error("outbox_rows_lost", kv_u64("fork_id", shared_id), kv_u64("last_id", last_id),
                   kv_text("advice", "a restore or failover may have lost the rows that were "
                                     "relayed after the change fork_id; send them again, and set "
-                                    "lost in changeagent.relay to NULL; see docs/postgresql.md"));
+                                    "lost in changeagent.relay to NULL; see docs/outbox.md"));
     return ledger_record_verdict(database, "", is_lost, shared_id);
 }
 
@@ -67,15 +68,22 @@ static bool describe(const struct review *review, const struct ledger *ledger,
         snprintf(stuck, sizeof stuck, "%s; ", FAILS);
     else if (ledger->may_hide_rows)
         snprintf(stuck, sizeof stuck, "row-level security may hide rows; ");
+    else if (ledger->waited_ms >= LAG_MS)
+        snprintf(stuck, sizeof stuck, "rows have waited for more than %d s; ", LAG_MS / 1000);
     if (ledger->is_lost)
         snprintf(lost, sizeof lost, "rows after change %" PRIu64 " may be lost; ",
                  ledger->shared_id);
     if (ledger->parked > 0)
         snprintf(parked, sizeof parked, "parked rows: %" PRIu64 "; ", ledger->parked);
-    int size = snprintf(text, CONSUMER_FAILURE_MAX + 1, "%s%s%s", stuck, lost, parked);
-    text[size > 0 ? size - 2 : 0] = '\0';
+    char all[2 * CONSUMER_FAILURE_MAX + 8];
+    bool has_tables = review->tables[0] != '\0' && review->failures < FAILURES_TO_REPORT;
+    int size = snprintf(all, sizeof all, "%s%s%s%s", stuck, lost, parked,
+                        has_tables ? review->tables : "");
+    span_to_string(text, CONSUMER_FAILURE_MAX + 1,
+                   SPAN(all, sub_or_zero((size_t)size, has_tables ? 0 : 2)));
+    print_text_clean(text); /* the name of a table may have been cut */
     return review->stuck_xid != 0 || review->failures >= FAILURES_TO_REPORT ||
-           ledger->hides_outbox || ledger->is_lost;
+           ledger->hides_outbox || ledger->is_lost || has_tables;
 }
 
 /* The second name is for when a consumer or another database has the first. */
@@ -98,18 +106,36 @@ static void choose_names(const struct database *database, const struct ca *ca,
 static bool is_own(const struct review *review, const struct database *database,
                    const struct ca_consumer_info *row)
 {
-    if (!relay_reports_has_prefix(row->prefix) || (row->flags & CA_REPORT_ONCE) == 0)
+    if (!relay_reports_has_prefix(row->prefix) ||
+        (row->flags & (CA_REPORT_ONCE | CA_REPORT_PRESENCE)) == 0)
         return false;
     if (row->detail != NULL)
         return strcmp(row->detail, database->identity) == 0 ||
-               strcmp(row->detail, review->identity) == 0;
+               strcmp(row->detail, review->identity) == 0 ||
+               strcmp(row->detail, database->ledger.identity) == 0;
     return (!review->has_taken_over && review->failures < FAILURES_TO_REPORT) ||
            (row->failure != NULL && strcmp(row->failure, review->reported) == 0);
 }
 
-/* Unless the name is another's, stores the report under it and clears report->failure. If that is
- * empty, removes the stored report instead, and any record that the cluster has rejected it. */
-static enum ca_code update_name(const struct review *review, const struct database *database,
+/* A certificate with --read-keys .outbox/ or an older cluster takes only reports of failures. */
+static enum ca_code store(struct review *review, struct ca *ca,
+                          const struct consumer_report *report)
+{
+    bool is_healthy = report->failure.size == 0;
+    if (is_healthy && clock_now_ms() < review->health_refused_ms)
+        return CA_REFUSED;
+    enum ca_code code = consumer_put_report(ca, report, NULL);
+    if (is_healthy && code == CA_REFUSED) {
+        if (review->health_refused_ms == 0)
+            log_info("relay_is_not_watched", kv_text("detail", ca_last_error(ca)->detail));
+        review->health_refused_ms = clock_now_ms() + HEALTH_RETRY_MS;
+    }
+    return code;
+}
+
+/* Unless the name is another's, stores the report under it and sets report->name. If that is set
+ * already, removes the stored report instead, and any record that the cluster has rejected it. */
+static enum ca_code update_name(struct review *review, const struct database *database,
                                 struct ca *ca, const char *name, struct consumer_report *report)
 {
     struct ca_consumer_page page;
@@ -122,18 +148,28 @@ static enum ca_code update_name(const struct review *review, const struct databa
         if (strcmp(row->name, name) != 0)
             continue;
         is_taken = !is_own(review, database, row);
-        is_current = clock_now_ms() < review->renew_ms && row->failure != NULL &&
-                     span_equal(SPAN_TEXT(row->failure), report->failure);
+        is_current = clock_now_ms() < review->renew_ms &&
+                     span_is(report->failure, row->failure != NULL ? row->failure : "");
     }
     ca_consumer_page_close(&page);
     if (is_taken)
         return CA_OK;
-    if (report->failure.size == 0)
-        return is_listed ? ca_consumer_remove(ca, name, NULL) : CA_OK;
-    report->name = SPAN_TEXT(name);
-    code = is_current ? CA_OK : consumer_put_report(ca, report, NULL);
-    report->failure.size = 0;
-    return code;
+    if (report->name.size == 0) {
+        report->name = SPAN_TEXT(name);
+        code = is_current ? CA_OK : store(review, ca, report);
+        if (code == CA_OK)
+            span_to_string(review->name, sizeof review->name, report->name);
+        if (code != CA_REFUSED || report->failure.size > 0)
+            return code;
+    }
+    return is_listed ? ca_consumer_remove(ca, name, NULL) : CA_OK;
+}
+
+static void send_heartbeat(struct review *review, struct ca *ca)
+{
+    if (review->name[0] != '\0' && clock_now_ms() >= review->heartbeat_ms &&
+        consumer_send_heartbeat(ca, review->name, RELAY_REPORTS_PREFIX))
+        review->heartbeat_ms = clock_now_ms() + CHECK_MS;
 }
 
 /* A new history may lack the last report or its removal, and another relay may have removed it. */
@@ -145,20 +181,24 @@ static void update_report(struct review *review, const struct database *database
     struct cursor cursor;
     if (ca_head(ca, &head) != CA_OK || cursor_parse(SPAN_TEXT(head.cursor), &cursor) != ERR_NONE)
         return;
+    send_heartbeat(review, ca);
+    if (*text == '\0' && review->awaits_tables)
+        return;
     if (cursor.history != review->history || strcmp(review->identity, database->identity) != 0)
         review->renew_ms = 0;
     else if (strcmp(text, review->reported) == 0 && clock_now_ms() < review->check_ms)
         return;
     choose_names(database, ca, names);
     snprintf(history, sizeof history, "%016" PRIx64, cursor.history);
+    const char *prefix = *text != '\0' ? RELAY_REPORTS_PREFIX : RELAY_REPORTS_HEALTHY_PREFIX;
     struct consumer_report report = {.history = SPAN_TEXT(history),
                                      .position = cursor.id,
                                      .hold_s = CONSUMER_UNCHANGED,
-                                     .prefix = SPAN_TEXT(RELAY_REPORTS_PREFIX),
+                                     .prefix = SPAN_TEXT(prefix),
                                      .failure = SPAN_TEXT(text),
                                      .detail = SPAN_TEXT(database->identity),
-                                     .flags =
-                                         CA_REPORT_ONCE | (is_urgent ? CA_REPORT_UNHEALTHY : 0)};
+                                     .flags = CA_REPORT_PRESENCE |
+                                              (is_urgent ? CA_REPORT_UNHEALTHY : 0)};
     enum ca_code code = update_name(review, database, ca, names[0], &report);
     if ((code == CA_OK || code == CA_NOT_FOUND) && database->identity[0] != '\0')
         code = update_name(review, database, ca, names[1], &report);
@@ -207,7 +247,8 @@ enum err review_run(struct review *review, struct database *database, struct ca 
     else if (err != ERR_TIMEOUT)
         return err;
     review->due_ms = clock_now_ms() + REVIEW_MS;
-    return ERR_NONE;
+    return strcmp(review->identity, database->identity) == 0 ? ledger_record_identity(database)
+                                                             : ERR_NONE;
 }
 
 void review_note_step(struct review *review, const struct database *database, struct ca *ca,
@@ -233,4 +274,12 @@ void review_set_stuck(struct review *review, uint64_t xid, const char *error)
         review->due_ms = 0;
     review->stuck_xid = xid;
     snprintf(review->stuck_error, sizeof review->stuck_error, "%s", error);
+}
+
+void review_set_tables(struct review *review, const char *text)
+{
+    if (review->awaits_tables || strcmp(text, review->tables) != 0)
+        review->due_ms = 0;
+    review->awaits_tables = false;
+    snprintf(review->tables, sizeof review->tables, "%s", text);
 }

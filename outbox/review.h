@@ -1,5 +1,6 @@
 /* review.h - looks for rows that a restore or failover of the cluster has lost, and reports them,
- * stuck rows and parked rows to the cluster (protocol/tables/relay_reports.h).
+ * stuck rows, parked rows and the state of published tables to the cluster, which also gets
+ * heartbeats (protocol/tables/relay_reports.h).
  *
  * The relay resends nothing by itself. The lost rows alone would put old values over newer ones,
  * and a restore may have been meant to remove them. */
@@ -18,6 +19,15 @@ struct review {
     char stuck_error[40];
 
     uint32_t failures; /* how often in a row the database has failed */
+
+    /* What is wrong with published tables. Until that is known, the relay does not report health.
+     */
+    char tables[CONSUMER_FAILURE_MAX + 1];
+    bool awaits_tables;
+
+    char name[CONSUMER_LONG_NAME_MAX + 1]; /* that of the stored report, or empty */
+    uint64_t heartbeat_ms;
+    uint64_t health_refused_ms; /* until then, a healthy relay removes its report */
 
     /* The report that the cluster has, which is empty if all is well. It is compared with the
      * cluster's again at `check_ms`, and sent again at `renew_ms`. */
@@ -43,5 +53,7 @@ void review_note_step(struct review *review, const struct database *database, st
 
 /* Sets the stuck transaction, or clears it with 0. */
 void review_set_stuck(struct review *review, uint64_t xid, const char *error);
+
+void review_set_tables(struct review *review, const char *text);
 
 #endif

@@ -15,19 +15,21 @@
     "coalesce(CASE WHEN getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') "                    \
     "THEN octet_length(" text ") ELSE octet_length(convert_to(" text ", 'UTF8')) END, 0) "
 
-/* The size of a row's strings and data. The size of the tags is estimated as the length of the
- * array's text form, plus 2 bytes per tag. */
-#define ROW_BYTES                                                                           \
+#define IS_REPAIR "(headers ? 'outbox-repair') "
+
+/* The size of a row's strings and data, and whether a repair has written it. The size of the tags
+ * is estimated as the length of the array's text form, plus 2 bytes per tag. */
+#define ROW_FACTS                                                                           \
     "(" UTF8_BYTES("key") "+ " UTF8_BYTES("ctype") "+ " UTF8_BYTES("tags::text")            \
     "+ 2 * cardinality(tags) + " UTF8_BYTES("headers::text") "+ " UTF8_BYTES("data")        \
-    "+ coalesce(octet_length(data_bytes), 0))::bigint AS bytes "
+    "+ coalesce(octet_length(data_bytes), 0))::bigint AS bytes, " IS_REPAIR "AS is_repair "
 
 #define OF_XID(xid) "FROM changeagent.outbox WHERE xid BETWEEN " xid " AND " xid " "
 #define LAST_ID_OF(xid) "(SELECT id " OF_XID(xid) "ORDER BY xid DESC, id DESC LIMIT 1) "
 
 /* Selects the first 1024 rows of `query` by id, with the columns of struct batch_row. */
 #define BATCH_ROWS(query)                                                                   \
-    "SELECT id, xid, " LAST_ID_OF("first.xid") "AS last_id, bytes "                         \
+    "SELECT id, xid, " LAST_ID_OF("first.xid") "AS last_id, bytes, is_repair "              \
     "FROM (" query " ORDER BY id LIMIT 1024) AS first ORDER BY id"
 
 /* The rows with the ids $1, as `found`. `chosen.place` is their position in the array. */
@@ -85,19 +87,19 @@
       "SELECT (SELECT id FROM changeagent.outbox WHERE id >= $1::bigint ORDER BY id LIMIT 1) " \
       "IS NOT NULL OR EXISTS (" LATE_ROWS("") ")")                                          \
     X(FIRST_ROWS, BATCH_ROWS(                                                               \
-      "(SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox "                              \
+      "(SELECT id, xid, " ROW_FACTS "FROM changeagent.outbox "                              \
       "WHERE id >= $1::bigint ORDER BY id LIMIT 1024) UNION ALL "                           \
-      LATE_ROWS("id, xid, " ROW_BYTES)))                                                    \
+      LATE_ROWS("id, xid, " ROW_FACTS)))                                                    \
     X(FIRST_PASSED_ROW,                                                                     \
       "SELECT id FROM changeagent.outbox WHERE id < $1::bigint "                            \
       "AND (pg_visible_in_snapshot(xid, $2::pg_snapshot) OR xid >= " CURRENT_XMAX ") "      \
       "ORDER BY id LIMIT 1")                                                                \
     X(ROWS_ENDING_BEFORE, BATCH_ROWS(                                                       \
-      "SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox AS other "                      \
+      "SELECT id, xid, " ROW_FACTS "FROM changeagent.outbox AS other "                      \
       "WHERE id < " LAST_ID_OF("$1::xid8") "AND xid <> $1::xid8 "                           \
       "AND " LAST_ID_OF("other.xid") "< " LAST_ID_OF("$1::xid8")))                          \
     X(ROWS_OF_ONE,                                                                          \
-      "SELECT id, xid, " LAST_ID_OF("$1::xid8") ", " ROW_BYTES                              \
+      "SELECT id, xid, " LAST_ID_OF("$1::xid8") ", " ROW_FACTS                              \
       OF_XID("$1::xid8") "ORDER BY outbox.xid, outbox.id LIMIT 1024")                       \
     X(REMOVE, "DELETE " SENT_ROWS)                                                          \
     X(FIRST_KEPT_ROW, "SELECT id " SENT_ROWS "ORDER BY id LIMIT 1")                         \
@@ -111,7 +113,7 @@
       "SELECT id, xid, type, key, delete, ctype, "                                          \
       "coalesce(data_bytes, textsend(data)), cardinality(tags)::bigint, "                   \
       "tags || ARRAY['outbox-id', id::text] || ARRAY(SELECT unnest(ARRAY[h.key, h.value]) " \
-      "FROM jsonb_each_text(headers) AS h WHERE h.value IS NOT NULL) "                      \
+      "FROM jsonb_each_text(headers) AS h WHERE h.value IS NOT NULL), " IS_REPAIR           \
       CHOSEN_ROWS "ORDER BY chosen.place")
 
 enum statement {

@@ -29,6 +29,12 @@ void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64
     put->retry_after_ms = retry_after_ms;
 }
 
+enum err put_last_refusal(struct ca *ca, uint64_t number)
+{
+    const struct client_request *put = requests_find(ca, number);
+    return put != NULL && put->attempt.has_error ? put->attempt.error : ERR_NONE;
+}
+
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us)
 {
     ca->read_limit_us = limit_us;

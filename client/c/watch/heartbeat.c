@@ -1,5 +1,6 @@
 #include "client/c/watch/heartbeat.h"
 
+#include "client/private.h"
 #include "common/clock.h"
 #include "common/hash.h"
 
@@ -40,4 +41,9 @@ bool heartbeat_send(struct ca *ca, const struct message_heartbeat *heartbeat)
         return true;
     }
     return false;
+}
+
+bool consumer_send_heartbeat(struct ca *ca, const char *name, const char *prefix)
+{
+    return heartbeat_send(ca, &(struct message_heartbeat){SPAN_TEXT(name), SPAN_TEXT(prefix), 1});
 }

@@ -30,6 +30,7 @@ FILES = {
     "idle": """
         gateway/machines keys/machines keys/machines_clones keys/machines_earlier keys/machines_operations keys/presence
         keys/release_evidence keys/release_failures keys/release_fleets keys/sync_audit keys/sync_connection
+        outbox/health
     """.split()}
 NOT_IN_QUICK = {"outbox"}  # its tests need PostgreSQL
 IDLE_SHARE = 0.6  # the idle tests start beside this share of the tests without a group

@@ -15,11 +15,12 @@ from kit.manual import blocks
 from kit.releases import PREVIOUS, VERSION_1_2, older_programs
 
 VERSION = max((int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/[0-9][0-9]/bin/initdb")), default=0)
-PROGRAMS = "/usr/lib/postgresql/%d/bin/" % VERSION
+PROGRAMS = os.environ.get("POSTGRES_BIN", "/usr/lib/postgresql/%d/bin" % VERSION) + "/"
 PSQL = [PROGRAMS + "psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1"]
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
-TEMPLATE = os.path.join(ROOT, "build", "postgresql-%d-data.tar" % VERSION)
+TEMPLATE = os.path.join(ROOT, "build", "postgresql%sdata.tar" % PROGRAMS.replace("/", "-"))
 RELAY = os.path.join(tool.BIN, "changeagent-outbox")
+HANDWRITTEN = read_text(ROOT, "tests/cluster/kit/handwritten_trigger.sql")
 ROW = "INSERT INTO changeagent.outbox (key, data) VALUES ('k', '%s');"
 ROWS = "INSERT INTO changeagent.outbox (data) SELECT '%s' || i FROM generate_series(1, %d) AS i;"
 # What administrators do to a whole database, and the relay must tolerate. The statistics are those of one row.

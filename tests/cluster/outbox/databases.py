@@ -9,7 +9,7 @@ from kit.outbox import (IN_USE, RELAY, ROLE, ROW, ROWS, Postgres, Relay, Session
                         relay_findings, relay_of_1_2, schema_of, start_pgbouncer, wait_finding)
 from kit.validators import StatusValidator, set_validator
 
-PAGE = "docs/postgresql.md"
+PAGE = "docs/outbox.md"
 PARK = RELAY, "--on-rejection", "park"
 FAILS, HIDDEN = "cannot use its database", "row-level security may hide rows"
 SKIP = "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"

@@ -1,4 +1,4 @@
-"""A row that commits reaches the log, in every encoding; and the examples of docs/postgresql.md, as printed."""
+"""A row that commits reaches the log, in every encoding; and the examples of docs/outbox.md, as printed."""
 import json
 import os
 import subprocess
@@ -9,7 +9,7 @@ from kit.commands import CHANGEAGENT, execute
 from kit.harness import check, run_tool, tool, wait_leader
 from kit.manual import blocks
 from kit.nodes import one_node
-from kit.outbox import PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, older_relay, schema_of
+from kit.outbox import HANDWRITTEN, PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, older_relay, schema_of
 from kit.releases import other_release
 from kit.shell import same
 
@@ -126,13 +126,13 @@ def test_outbox_examples_keep_the_log_equal_to_the_table(sandbox):
         shop.sql("DROP SCHEMA changeagent CASCADE")
         environment = dict(os.environ, PGHOST=shop.dir, PGUSER="postgres",
                            PATH=":".join((tool.BIN, PROGRAMS, os.environ["PATH"])))
-        install, relay = blocks("docs/postgresql.md", "sh")[0].splitlines()
+        install, relay = blocks("docs/outbox.md", "sh")[0].splitlines()
         check("10.0.0.1 " in relay, relay)
         subprocess.run(["sh", "-c", install], env=environment, stdout=subprocess.DEVNULL, check=True)
         sandbox.run(["sh", "-c", "exec " + relay.replace("10.0.0.1", node.places()["api"].removeprefix("tcp://"))],
                     env=environment, stderr=subprocess.DEVNULL)
         for statements in (
-                "".join(blocks("docs/postgresql.md", "sql")[:2]),
+                blocks("docs/outbox.md", "sql")[0] + HANDWRITTEN,
                 "INSERT INTO price SELECT i, i FROM generate_series(10, 3000) AS i",
                 "UPDATE price SET id = 8 WHERE id = 7; DELETE FROM price WHERE id > 1500",
                 "INSERT INTO price VALUES (8, 2), (9, 2) ON CONFLICT (id) DO UPDATE SET eur = 2",
@@ -154,7 +154,7 @@ def test_outbox_example_covers_the_partitions_of_a_table(sandbox):
     with Postgres() as shop:
         Relay(sandbox, shop, [node])
         shop.sql("CREATE TABLE price (id int PRIMARY KEY, eur numeric) PARTITION BY RANGE (id);"
-                 + blocks("docs/postgresql.md", "sql")[1] + "".join(
+                 + HANDWRITTEN + "".join(
                      f"CREATE TABLE p{n} PARTITION OF price FOR VALUES FROM ({n}0) TO ({n + 1}0);"
                      f"CREATE TRIGGER publish_truncate BEFORE TRUNCATE ON p{n} EXECUTE FUNCTION publish_price();"
                      for n in range(3)))

@@ -24,74 +24,95 @@ EXCEPTION WHEN lock_not_available THEN
         HINT = 'Run this again when that transaction has ended; pg_stat_activity shows it.';
 END $$;
 
+-- All limits are in one function, because PostgreSQL parses and plans each CHECK again for every INSERT.
+-- It raises the error that separate constraints would: that of the first violated name in the alphabet.
+--
 -- The limits of the log are in bytes of UTF-8, whatever the encoding of the database. convert_to also
--- rejects text that has no UTF-8 form.
-CREATE OR REPLACE FUNCTION changeagent.tags_are_valid(tags text[]) RETURNS boolean
+-- rejects text that has no UTF-8 form. A change has at most 64 headers, and the relay adds outbox-id. It
+-- leaves out headers that are null.
+CREATE OR REPLACE FUNCTION changeagent.check_row(type bigint, key text, removes boolean, tags text[],
+        headers jsonb, ctype text, data text, data_bytes bytea) RETURNS boolean
     LANGUAGE plpgsql IMMUTABLE PARALLEL SAFE AS $$
 DECLARE
     tag text;
-    utf8 bytea;
+    violated text COLLATE "C" := CASE
+        WHEN octet_length(convert_to(ctype, 'UTF8')) > 128 THEN 'ctype_has_128_bytes'
+        WHEN octet_length(data_bytes) > 1048576 THEN 'data_bytes_has_1_mib'
+        WHEN octet_length(convert_to(data, 'UTF8')) > 1048576 THEN 'data_has_1_mib'
+        WHEN data IS NOT NULL AND data_bytes IS NOT NULL THEN 'data_or_data_bytes'
+        WHEN removes AND key IS NULL THEN 'delete_needs_a_key'
+        WHEN key = '' OR octet_length(convert_to(key, 'UTF8')) > 1024 THEN 'key_has_1_to_1024_bytes'
+        WHEN cardinality(tags) > 64 OR array_ndims(tags) > 1 THEN 'tags_are_64_of_256_bytes'
+        WHEN type < 0 THEN 'type_is_not_negative' END;
 BEGIN
-    IF cardinality(tags) > 64 OR array_ndims(tags) > 1 THEN
-        RETURN false;
+    IF headers <> '{}' THEN
+        violated := least(violated, CASE
+            WHEN headers ->> 'outbox-id' IS NOT NULL THEN 'header_outbox_id_is_reserved'
+            WHEN jsonb_typeof(headers) <> 'object' THEN 'headers_are_an_object'
+            WHEN jsonb_path_query_array(headers, 'strict $.* ? (@ != null)', '{}', true) -> 63 IS NOT NULL
+                THEN 'headers_are_at_most_63'
+            WHEN octet_length(convert_to(headers::text, 'UTF8')) > 16000 THEN 'headers_have_16000_bytes'
+            WHEN headers ->> 'changeagent-ttl' IS NULL THEN NULL
+            WHEN headers ->> 'changeagent-ttl' !~ '^0*[1-9][0-9]{0,8}$' THEN 'ttl_is_1_to_315360000_seconds'
+            WHEN (headers ->> 'changeagent-ttl')::int > 315360000 THEN 'ttl_is_1_to_315360000_seconds'
+            WHEN key IS NULL OR removes THEN 'ttl_needs_a_written_key' END);
     END IF;
     FOREACH tag IN ARRAY tags LOOP
-        utf8 := convert_to(tag, 'UTF8');
+        CONTINUE WHEN octet_length(tag) BETWEEN 1 AND 256 AND tag !~ '[^ -~]';
         -- The control characters are U+0001 to U+001F and U+007F to U+009F.
-        IF utf8 IS NULL OR octet_length(utf8) NOT BETWEEN 1 AND 256
-                OR encode(utf8, 'hex') ~ '^(?:..)*(?:[01]|7f|c2[89])' THEN
-            RETURN false;
+        IF tag IS NULL OR octet_length(convert_to(tag, 'UTF8')) NOT BETWEEN 1 AND 256
+                OR encode(convert_to(tag, 'UTF8'), 'hex') ~ '^(?:..)*(?:[01]|7f|c2[89])' THEN
+            violated := least(violated, 'tags_are_64_of_256_bytes');
         END IF;
     END LOOP;
+    IF violated IS NOT NULL THEN
+        RAISE check_violation USING SCHEMA = 'changeagent', TABLE = 'outbox', CONSTRAINT = violated,
+            MESSAGE = format('new row for relation "outbox" violates check constraint "%s"', violated);
+    END IF;
     RETURN true;
 END $$;
-GRANT EXECUTE ON FUNCTION changeagent.tags_are_valid TO PUBLIC;
+GRANT EXECUTE ON FUNCTION changeagent.check_row TO PUBLIC;
 
 -- The relay depends on ids that are drawn one by one. Older relays also depend on the order of the
 -- first two columns: a transaction has its xid before it draws an id.
 CREATE TABLE IF NOT EXISTS changeagent.outbox (
     xid        xid8 NOT NULL DEFAULT pg_current_xact_id(),
     id         bigint GENERATED ALWAYS AS IDENTITY (CACHE 1) PRIMARY KEY,
-    type       bigint NOT NULL DEFAULT 0 CONSTRAINT type_is_not_negative CHECK (type >= 0),
+    type       bigint NOT NULL DEFAULT 0,
     key        text,
     delete     boolean NOT NULL DEFAULT false,
-    tags       text[] NOT NULL DEFAULT '{}'
-        CONSTRAINT tags_are_64_of_256_bytes CHECK (tags = '{}' OR changeagent.tags_are_valid(tags)),
-    headers    jsonb NOT NULL DEFAULT '{}'
-        CONSTRAINT headers_are_an_object CHECK (jsonb_typeof(headers) = 'object'),
+    tags       text[] NOT NULL DEFAULT '{}',
+    headers    jsonb NOT NULL DEFAULT '{}',
     ctype      text,
     data       text,
-    data_bytes bytea CONSTRAINT data_bytes_has_1_mib CHECK (octet_length(data_bytes) <= 1048576),
-    CONSTRAINT delete_needs_a_key CHECK (NOT delete OR key IS NOT NULL),
-    CONSTRAINT data_or_data_bytes CHECK (data IS NULL OR data_bytes IS NULL)
+    data_bytes bytea
 );
 
--- These constraints replace those of an older schema. They are NOT VALID so that rows that are already
--- waiting can neither delay an upgrade nor make it fail. A change has at most 64 headers, and the relay
--- adds outbox-id. It leaves out headers that are null.
+-- This constraint replaces those of an older schema. It is NOT VALID so that rows that are already
+-- waiting can neither delay an upgrade nor make it fail.
 ALTER TABLE changeagent.outbox
-    DROP CONSTRAINT IF EXISTS key_has_1_to_1024_bytes,
-    ADD CONSTRAINT key_has_1_to_1024_bytes
-        CHECK (octet_length(convert_to(key, 'UTF8')) BETWEEN 1 AND 1024) NOT VALID,
-    DROP CONSTRAINT IF EXISTS headers_have_16000_bytes,
-    ADD CONSTRAINT headers_have_16000_bytes
-        CHECK (octet_length(convert_to(headers::text, 'UTF8')) <= 16000) NOT VALID,
-    DROP CONSTRAINT IF EXISTS headers_are_at_most_63,
-    ADD CONSTRAINT headers_are_at_most_63
-        CHECK (jsonb_path_query_array(headers, 'strict $.* ? (@ != null)', '{}', true) -> 63 IS NULL) NOT VALID,
-    DROP CONSTRAINT IF EXISTS header_outbox_id_is_reserved,
-    ADD CONSTRAINT header_outbox_id_is_reserved CHECK (headers ->> 'outbox-id' IS NULL) NOT VALID,
-    DROP CONSTRAINT IF EXISTS ttl_is_1_to_315360000_seconds,
-    ADD CONSTRAINT ttl_is_1_to_315360000_seconds
-        CHECK (CASE WHEN headers ->> 'changeagent-ttl' !~ '^0*[1-9][0-9]{0,8}$' THEN false
-               ELSE (headers ->> 'changeagent-ttl')::int <= 315360000 END) NOT VALID,
-    DROP CONSTRAINT IF EXISTS ttl_needs_a_written_key,
-    ADD CONSTRAINT ttl_needs_a_written_key
-        CHECK (headers ->> 'changeagent-ttl' IS NULL OR (key IS NOT NULL AND NOT delete)) NOT VALID,
     DROP CONSTRAINT IF EXISTS ctype_has_128_bytes,
-    ADD CONSTRAINT ctype_has_128_bytes CHECK (octet_length(convert_to(ctype, 'UTF8')) <= 128) NOT VALID,
+    DROP CONSTRAINT IF EXISTS data_bytes_has_1_mib,
     DROP CONSTRAINT IF EXISTS data_has_1_mib,
-    ADD CONSTRAINT data_has_1_mib CHECK (octet_length(convert_to(data, 'UTF8')) <= 1048576) NOT VALID;
+    DROP CONSTRAINT IF EXISTS data_or_data_bytes,
+    DROP CONSTRAINT IF EXISTS delete_needs_a_key,
+    DROP CONSTRAINT IF EXISTS header_outbox_id_is_reserved,
+    DROP CONSTRAINT IF EXISTS headers_are_an_object,
+    DROP CONSTRAINT IF EXISTS headers_are_at_most_63,
+    DROP CONSTRAINT IF EXISTS headers_have_16000_bytes,
+    DROP CONSTRAINT IF EXISTS key_has_1_to_1024_bytes,
+    DROP CONSTRAINT IF EXISTS tags_are_64_of_256_bytes,
+    DROP CONSTRAINT IF EXISTS ttl_is_1_to_315360000_seconds,
+    DROP CONSTRAINT IF EXISTS ttl_needs_a_written_key,
+    DROP CONSTRAINT IF EXISTS type_is_not_negative,
+    DROP CONSTRAINT IF EXISTS within_limits,
+    ADD CONSTRAINT within_limits
+        CHECK (changeagent.check_row(type, key, delete, tags, headers, ctype, data, data_bytes)) NOT VALID;
+DO $$
+BEGIN
+    DROP FUNCTION IF EXISTS changeagent.tags_are_valid(text[]);
+EXCEPTION WHEN dependent_objects_still_exist THEN  -- a user's copy of the outbox still calls it
+END $$;
 
 -- The predicate is always true. It keeps the planner from scanning this whole index to find an id.
 DO $$
@@ -115,6 +136,14 @@ INSERT INTO changeagent.relay DEFAULT VALUES ON CONFLICT DO NOTHING;
 -- `sent` is the cursor of the last put whose rows were deleted. If `lost` is not null, a restore or
 -- failover of the cluster may have lost the changes after that id. The operator clears it.
 ALTER TABLE changeagent.relay ADD COLUMN IF NOT EXISTS sent text, ADD COLUMN IF NOT EXISTS lost bigint;
+
+-- `dropped` counts the rows of repairs that the cluster has refused, most recently with `drop_error`.
+-- Of several active relays, only `comparer` compares tables. `identity` is that of the database in the
+-- last report, by which the relay finds that report after the database has moved to another server.
+ALTER TABLE changeagent.relay
+    ADD COLUMN IF NOT EXISTS dropped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS drop_error text,
+    ADD COLUMN IF NOT EXISTS comparer text, ADD COLUMN IF NOT EXISTS comparer_seen timestamptz,
+    ADD COLUMN IF NOT EXISTS identity text;
 
 -- The rows that a relay with --on-rejection park has set aside. A row is superseded once a later row
 -- with its key has reached the log.
@@ -148,4 +177,3 @@ REVOKE ALL ON FUNCTION changeagent.forget_put() FROM PUBLIC;
 DROP TRIGGER IF EXISTS forget_put ON changeagent.outbox;
 CREATE TRIGGER forget_put AFTER TRUNCATE ON changeagent.outbox EXECUTE FUNCTION changeagent.forget_put();
 ALTER TABLE changeagent.outbox ENABLE ALWAYS TRIGGER forget_put;
-COMMIT;

@@ -1,0 +1,136 @@
+-- The trigger of published tables. It runs in the application's transactions, which neither a migration
+-- nor a value may fail.
+
+-- The writes that could not be published. Each has its own row, so writers never wait for each other.
+-- `seen_at` is the start of the first comparison that saw it.
+CREATE TABLE IF NOT EXISTS changeagent.skipped (
+    id      bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    pattern text NOT NULL,
+    key     text,
+    reason  text NOT NULL,
+    seen_at timestamptz NOT NULL DEFAULT 'infinity'
+);
+CREATE INDEX IF NOT EXISTS skipped_pattern ON changeagent.skipped (pattern, seen_at);
+
+-- Returns the table through which all rows of `rel` can be read. A partition may have another owner.
+CREATE OR REPLACE FUNCTION changeagent.readable(rel regclass) RETURNS regclass LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF NOT has_table_privilege(rel, 'SELECT') THEN
+        rel := coalesce(pg_partition_root(rel), rel);
+    END IF;
+    IF row_security_active(rel) THEN
+        RAISE 'row-level security hides rows of % from the role %', rel, current_user;
+    END IF;
+    RETURN rel;
+END $$;
+
+-- Returns the item of the row that has the primary key of `source`, which this transaction has written
+-- or deleted. age() leaves out a row that only an old snapshot still shows.
+CREATE OR REPLACE FUNCTION changeagent.read_again(rel regclass, source anyelement, primary_key text[],
+        columns text[], OUT item jsonb) LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format('SELECT changeagent.render(t.*, $2) FROM %s AS t WHERE (%s) = (%s) AND age(t.xmin) <= 0',
+                   changeagent.readable(rel), changeagent.list('t.%I', primary_key),
+                   changeagent.list('($1).%I', primary_key)) INTO item USING source, columns;
+END $$;
+
+-- Publishes a deletion for each row of the table.
+CREATE OR REPLACE FUNCTION changeagent.delete_keys(rel regclass, key_format text, tag_format text, named text[])
+    RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format($sql$
+        INSERT INTO changeagent.outbox (key, tags, delete) SELECT key, ARRAY[tag], true
+        FROM (SELECT %s AS key, %s AS tag
+              FROM (SELECT to_jsonb(t.*) AS item FROM (SELECT %s FROM %s AS "all columns") AS t OFFSET 0) AS items
+              OFFSET 0) AS addresses
+        WHERE changeagent.fits(key, tag, NULL)$sql$,
+        changeagent.address_sql(key_format, named), changeagent.address_sql(tag_format, named),
+        changeagent.list('%I', named), changeagent.readable(rel));
+END $$;
+
+-- One function serves all tables, and names no column in a cached plan. It is configured by arguments,
+-- because a transaction with an old snapshot would not see a new row of changeagent.published:
+--   0 the pattern, 1 and 2 the formats of the key and the tag, 3 the columns that these name,
+--   4 the published columns, 5 the primary key.
+CREATE OR REPLACE FUNCTION changeagent.capture() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    named text[] := TG_ARGV[3];
+    columns text[] := TG_ARGV[4];
+    old_item jsonb;
+    item jsonb;
+    old_address text[];
+    new_address text[];
+    address text[];
+    changes text[];  -- each is a key, a tag, and the data or null
+    change text[];
+    problem text;
+BEGIN
+    -- For a row, this block writes nothing, so it needs no transaction id of its own.
+    BEGIN
+        PERFORM FROM pg_class WHERE oid = TG_RELID AND NOT pg_has_role(relowner, current_user, 'MEMBER');
+        IF FOUND THEN
+            RAISE 'the table has another owner, whose casts must not run as %', current_user;
+        ELSIF TG_OP = 'TRUNCATE' THEN
+            PERFORM changeagent.delete_keys(TG_RELID, TG_ARGV[1], TG_ARGV[2], named);
+            RETURN NULL;
+        END IF;
+        old_item := changeagent.render(old, columns);
+        item := changeagent.render(new, columns);
+        IF old_item::text = item::text AND item ?& columns THEN
+            RETURN NULL;
+        ELSIF NOT (old_item ?& named AND item ?& named) THEN
+            problem := 'a column of the key or tag is missing, or has no form in UTF-8';
+        END IF;
+        old_address := changeagent.address_of(old_item, TG_ARGV[1], TG_ARGV[2], named);
+        new_address := changeagent.address_of(item, TG_ARGV[1], TG_ARGV[2], named);
+
+        -- Another trigger may have changed the row again, and that change is in the outbox already. So
+        -- publish what each key holds at this moment. A new row without an xmax is still current.
+        IF old_address <> coalesce(new_address, '{}') THEN
+            old_item := changeagent.read_again(TG_RELID, old, TG_ARGV[5]::text[], columns);
+            address := changeagent.address_of(old_item, TG_ARGV[1], TG_ARGV[2], named);
+            IF address IS DISTINCT FROM old_address THEN
+                changes := ARRAY[old_address || NULL::text];
+            END IF;
+            IF address[1] = nullif(old_address[1], new_address[1]) AND old_item ?& columns THEN
+                changes := changes || ARRAY[address || old_item::text];
+            END IF;
+        END IF;
+        IF new_address IS NOT NULL THEN
+            address := new_address;
+            IF new.xmax <> 0 THEN
+                item := changeagent.read_again(TG_RELID, new, TG_ARGV[5]::text[], columns);
+                address := changeagent.address_of(item, TG_ARGV[1], TG_ARGV[2], named);
+                IF address IS DISTINCT FROM new_address THEN
+                    changes := changes || ARRAY[new_address || NULL::text];
+                END IF;
+            END IF;
+            IF address[1] = new_address[1] AND item ?& columns THEN
+                changes := changes || ARRAY[address || item::text];
+            ELSIF address[1] = new_address[1] THEN
+                problem := (SELECT format('the column %I is missing, or its value has no form as JSON', min(name))
+                            FROM unnest(columns) AS name WHERE NOT item ? name);
+            END IF;
+        END IF;
+    EXCEPTION
+        WHEN transaction_rollback THEN RAISE;
+        WHEN OTHERS THEN problem := SQLERRM;
+    END;
+
+    IF changes IS NOT NULL THEN
+        FOREACH change SLICE 1 IN ARRAY changes LOOP
+            IF changeagent.fits(change[1], change[2], change[3]) THEN
+                INSERT INTO changeagent.outbox (key, tags, delete, ctype, data)
+                VALUES (change[1], change[2:2], change[3] IS NULL,
+                        CASE WHEN change[3] IS NOT NULL THEN 'application/json' END, change[3]);
+            ELSIF change[3] IS NOT NULL THEN
+                problem := 'the value exceeds 1 MiB, the key 1024 bytes, or the tag 256 bytes';
+            END IF;
+        END LOOP;
+    END IF;
+    IF problem IS NOT NULL THEN
+        INSERT INTO changeagent.skipped (pattern, key, reason)
+        VALUES (TG_ARGV[0], coalesce(new_address[1], old_address[1]), problem);
+    END IF;
+    RETURN NULL;
+END $$;

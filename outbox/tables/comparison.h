@@ -1,0 +1,40 @@
+/* comparison.h - compares published tables with the log, while both are being written.
+ *
+ * It takes the head of the log, reads the keys, and then reads the rows. A key that the trigger has
+ * written since that head carries its whole row, so it is left out. What remains truly differs. */
+#ifndef OUTBOX_TABLES_COMPARISON_H
+#define OUTBOX_TABLES_COMPARISON_H
+
+#include "outbox/tables/differences.h"
+#include "outbox/tables/table_list.h"
+
+/* The caller sets the first three members. Tables with the same prefix share one scan. */
+struct comparison {
+    struct session *session;
+    const struct table_list *tables;
+    char prefix[TABLE_PATTERN_MAX + 1];
+    struct cursor head;
+    struct differences differences;
+};
+
+/* Returns true if the table is selected and has the prefix. */
+bool comparison_includes(const struct comparison *comparison, const struct published_table *table);
+
+/* Sets `plan.counts` of the included tables. A table that cannot be compared gets a failure, and is
+ * no longer selected. */
+void comparison_run(struct comparison *comparison);
+void comparison_close(struct comparison *comparison);
+
+/* Stores a table's verdict. It holds only if this succeeds, because the table or the database may
+ * have been replaced meanwhile. */
+MUST_USE enum err comparison_store(const struct comparison *comparison,
+                                   const struct published_table *table, bool is_backfilled);
+
+/* If `err` is an error, gives the table the session's failure, and deselects it. */
+void comparison_note_result(const struct comparison *comparison, struct published_table *table,
+                            enum err err);
+
+/* Waits until the outbox has no row up to this id. */
+MUST_USE enum err comparison_wait_for_relay(struct session *session, uint64_t id);
+
+#endif

@@ -1,0 +1,49 @@
+/* differences.h - finds the keys that differ between the log and tables, in temporary SQLite files.
+ *
+ * Both sides are only appended, and then sorted once, so the memory does not grow with the tables.
+ * After a failure, `error` is set and the results mean nothing. */
+#ifndef OUTBOX_TABLES_DIFFERENCES_H
+#define OUTBOX_TABLES_DIFFERENCES_H
+
+#include "common/bytes.h"
+#include "outbox/tables/repair_plan.h"
+
+struct differences {
+    struct sqlite3 *file;
+    struct sqlite3_stmt *insert, *select;
+    const char *error;
+};
+
+enum sighting_source {
+    SIGHTING_IN_LOG,
+    SIGHTING_IN_TABLE,
+    SIGHTING_OF_WRITE, /* the key was written during the comparison, and so does not differ */
+};
+
+struct sighting {
+    enum sighting_source source;
+    uint32_t table;
+    struct span key, tags; /* one tag on each line */
+    const char *digest;    /* empty for a row that cannot be published */
+    uint64_t size;
+};
+
+/* The strings are valid until the next call. */
+struct difference {
+    const char *key;
+    const char *old_tags; /* those in the log, if the key must be deleted under them; else NULL */
+    uint64_t size;
+};
+
+void differences_open(struct differences *differences);
+void differences_close(struct differences *differences);
+void differences_add(struct differences *differences, const struct sighting *sighting);
+
+/* Call this once, after the last sighting. */
+void differences_find(struct differences *differences);
+
+/* Selects those of a table and a kind, in the order of the primary key. */
+void differences_select(struct differences *differences, uint32_t table, enum difference_kind kind);
+bool differences_next(struct differences *differences, struct difference *difference);
+
+#endif

@@ -1,0 +1,234 @@
+#include "outbox/tables/repair.h"
+
+#include "common/text.h"
+
+enum { RESERVED_IDS_MAX = 50000, CHUNK_BYTES = 3 << 20, SETBACK_PAUSE_MS = 1000 };
+
+/* The transaction $1 has ended, so the snapshot lists every older one that is open. */
+static const char find_older_transaction[] =
+    "SELECT format('waiting for the end of the transaction %s (%s)', older, "
+    "coalesce('pid ' || pid || ', role ' || usename, 'see pg_prepared_xacts')) "
+    "FROM pg_snapshot_xip(pg_current_snapshot()) AS older "
+    "LEFT JOIN pg_stat_activity ON backend_xid = older::xid "
+    "WHERE older < $1 AND (datname <> current_database()) IS NOT TRUE ORDER BY older LIMIT 1";
+static const char resend[] = "SELECT changeagent.resend($1, $2, $3, $4, $5, $6, $7, $8); "
+                             "SELECT max(id) FROM changeagent.outbox";
+/* The next chunk may be read once the relay has chosen this one and the application's rows after
+ * it, which would otherwise wait for the whole repair. */
+static const char find_unchosen_row[] =
+    "SELECT CASE WHEN last <> ALL (ids) THEN "
+    "'waiting for the row ' || first || ' to leave the outbox; is the relay running?' END "
+    "FROM changeagent.relay, (SELECT min(id) AS first, max(id) AS last FROM changeagent.outbox "
+    "WHERE id BETWEEN $1 AND $2) AS waiting";
+static const char read_dropped[] = "SELECT dropped, drop_error FROM changeagent.relay";
+
+/* Writes either the deletions or the rows of one table. */
+struct writer {
+    struct session *session;
+    struct published_table *table;
+    bool deletes;
+    uint64_t *ids; /* reserved; the first `used` are taken */
+    uint32_t reserved, used;
+    uint64_t dropped; /* the relay's count at the last look */
+    /* The next chunk, as array literals without their end. */
+    struct bytes keys, old_tags, chunk_ids;
+    uint64_t chunk_rows, chunk_bytes;
+};
+
+static void writer_close(struct writer *writer)
+{
+    bytes_free(writer->ids);
+    bytes_close(&writer->keys);
+    bytes_close(&writer->old_tags);
+    bytes_close(&writer->chunk_ids);
+}
+
+static enum err fail_refused(struct session *session, const struct repair_plan *plan)
+{
+    bool is_denied = strcmp(plan->refusal, err_name(ERR_DENIED)) == 0;
+    return session_fail(session, ERR_REJECTED,
+                        is_denied ? "the certificate may not write its keys and tags"
+                                  : "the cluster refuses its rows",
+                        "the cluster keeps refusing the rows with %s; see the relay's log",
+                        plan->refusal);
+}
+
+/* ---- chunks ---------------------------------------------------------------------------------- */
+
+static void append_element(struct bytes *array, const char *text)
+{
+    bytes_append(array, array->size == 0 ? "{" : ",", 1);
+    if (text == NULL) {
+        bytes_append_span(array, SPAN_TEXT("NULL"));
+        return;
+    }
+    bytes_append(array, "\"", 1);
+    for (; *text != '\0'; text++) {
+        bytes_append(array, "\\", *text == '"' || *text == '\\');
+        bytes_append(array, text, 1);
+    }
+    bytes_append(array, "\"", 1);
+}
+
+/* Returns the literal, which is valid until the next element begins a new one. */
+static const char *finish_array(struct bytes *array)
+{
+    bytes_append_string(array, SPAN_TEXT("}"));
+    bytes_clear(array);
+    return (const char *)array->data;
+}
+
+static void add_row(struct writer *writer, const char *key, const char *old_tags)
+{
+    append_element(&writer->keys, key);
+    append_element(&writer->old_tags, old_tags);
+    append_element(&writer->chunk_ids, DECIMAL(writer->ids[writer->used++]));
+    writer->chunk_rows++;
+}
+
+/* Adapts the pace to the rows that the relay has dropped. */
+static enum err check_dropped(struct writer *writer)
+{
+    struct session *session = writer->session;
+    TRY(SESSION_RUN(session, read_dropped));
+    bool has_dropped = session_number(session, 0, 0) != writer->dropped;
+    writer->dropped = session_number(session, 0, 0);
+    enum repair_step step = repair_plan_after_chunk(
+        &writer->table->plan, has_dropped ? session_text(session, 0, 1) : NULL);
+    if (step == REPAIR_STEP_PAUSE)
+        session_pause(session, SETBACK_PAUSE_MS);
+    return step == REPAIR_STEP_REFUSED ? fail_refused(session, &writer->table->plan) : ERR_NONE;
+}
+
+static enum err send_chunk(struct writer *writer)
+{
+    struct session *session = writer->session;
+    uint64_t first_id = writer->ids[writer->used - writer->chunk_rows];
+    const char *words[] = {resend,
+                           writer->table->pattern,
+                           writer->table->fingerprint,
+                           finish_array(&writer->keys),
+                           finish_array(&writer->old_tags),
+                           finish_array(&writer->chunk_ids),
+                           DECIMAL(writer->ids[writer->reserved - 1]),
+                           writer->deletes ? "true" : "false",
+                           "false"};
+    writer->chunk_rows = writer->chunk_bytes = 0;
+    enum err err = session_run(session, words);
+    words[COUNT_OF(words) - 1] = "true"; /* is_careful */
+    TRY(err == ERR_BAD_MESSAGE ? session_run(session, words) : err);
+    TRY(SESSION_WAIT(session, "rows stay in the outbox", find_unchosen_row, DECIMAL(first_id),
+                     DECIMAL(session_number(session, 0, 0))));
+    return check_dropped(writer);
+}
+
+/* ---- reserved ids ---------------------------------------------------------------------------- */
+
+/* A transaction has its xid before it draws an id, so each that has a lower id is older. */
+static enum err wait_for_writers(struct session *session)
+{
+    TRY(SESSION_RUN(session, "SELECT pg_current_xact_id()"));
+    return SESSION_WAIT(session, "an older transaction stays open", find_older_transaction,
+                        DECIMAL(session_number(session, 0, 0)));
+}
+
+static enum err reserve(struct writer *writer, uint32_t count)
+{
+    struct session *session = writer->session;
+    TRY(SESSION_RUN(session, "SELECT changeagent.reserve($1)", DECIMAL(count)));
+    writer->ids = bytes_resize(writer->ids, count, sizeof *writer->ids);
+    for (uint32_t i = 0; i < count; i++)
+        writer->ids[i] = session_number(session, (int)i, 0);
+    writer->reserved = count;
+    writer->used = 0;
+    TRY(wait_for_writers(session));
+    return comparison_wait_for_relay(session, writer->ids[count - 1]);
+}
+
+/* A key whose tag has changed needs two. */
+static bool lacks_ids(const struct writer *writer)
+{
+    return writer->reserved - writer->used < 2;
+}
+
+/* ---- rounds ---------------------------------------------------------------------------------- */
+
+static enum err write_kind(struct comparison *comparison, struct published_table *table,
+                           enum difference_kind kind)
+{
+    struct session *session = comparison->session;
+    SCOPED(writer)
+    writer = {.session = session, .table = table, .deletes = kind == DIFFERENCE_EXTRA};
+    struct difference difference;
+    uint64_t done = 0, all = table->plan.counts[kind];
+    TRY(SESSION_RUN(session, read_dropped));
+    writer.dropped = session_number(session, 0, 0);
+    differences_select(&comparison->differences, table->number, kind);
+    while (differences_next(&comparison->differences, &difference)) {
+        if (lacks_ids(&writer))
+            TRY(reserve(&writer, (uint32_t)min_u64(2 * (all - done), RESERVED_IDS_MAX)));
+        if (difference.old_tags != NULL)
+            add_row(&writer, difference.key, difference.old_tags);
+        if (!writer.deletes)
+            add_row(&writer, difference.key, NULL);
+        writer.chunk_bytes += difference.size;
+        if (++done < all && writer.chunk_rows < table->plan.chunk_rows &&
+            writer.chunk_bytes < CHUNK_BYTES && !lacks_ids(&writer))
+            continue;
+        TRY(send_chunk(&writer));
+        TRY(session->on_step(session, writer.deletes ? "keys deleted" : "rows written", done, all));
+    }
+    if (done == 0)
+        return ERR_NONE;
+    TRY(comparison_wait_for_relay(session, writer.ids[writer.used - 1]));
+    return check_dropped(&writer);
+}
+
+static enum err act_on(struct comparison *comparison, struct published_table *table,
+                       repair_listener *listener)
+{
+    struct repair_plan *plan = &table->plan;
+    bool has_failed_round = plan->rounds > 0 && plan->setbacks_in_round == 0;
+    enum repair_step step = repair_plan_after_comparison(plan);
+    bool is_backfilled = plan->counts[DIFFERENCE_MISSING] == 0 ||
+                         (step == REPAIR_STEP_DONE && plan->mode != REPAIR_NOTHING);
+    /* Differences that are about to be written are no reason for an alert. */
+    if (step != REPAIR_STEP_WRITE || has_failed_round)
+        TRY(comparison_store(comparison, table, is_backfilled));
+    listener(comparison, table, step);
+    if (step != REPAIR_STEP_WRITE) {
+        table->is_selected = false;
+        return step == REPAIR_STEP_REFUSED ? fail_refused(comparison->session, plan) : ERR_NONE;
+    }
+    if (plan->mode == REPAIR_ALL) {
+        TRY(write_kind(comparison, table, DIFFERENCE_EXTRA));
+        TRY(write_kind(comparison, table, DIFFERENCE_CHANGED));
+    }
+    return write_kind(comparison, table, DIFFERENCE_MISSING);
+}
+
+static void run_round(struct session *session, const struct table_list *tables, struct span prefix,
+                      repair_listener *listener)
+{
+    SCOPED(comparison) comparison = {.session = session, .tables = tables};
+    span_to_string(comparison.prefix, sizeof comparison.prefix, prefix);
+    comparison_run(&comparison);
+    for (struct published_table *table = tables->at; table < tables->at + tables->count; table++)
+        if (comparison_includes(&comparison, table))
+            comparison_note_result(&comparison, table, act_on(&comparison, table, listener));
+}
+
+/* The tables take turns, so that the slow last rounds of one do not delay the first of another. */
+void repair_run(struct session *session, const struct table_list *tables, repair_listener *listener)
+{
+    for (;;) {
+        const struct published_table *next = NULL;
+        for (uint32_t i = 0; i < tables->count; i++)
+            if (tables->at[i].is_selected &&
+                (next == NULL || tables->at[i].plan.rounds < next->plan.rounds))
+                next = &tables->at[i];
+        if (next == NULL)
+            return;
+        run_round(session, tables, table_list_prefix(next), listener);
+    }
+}

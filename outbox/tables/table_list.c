@@ -1,0 +1,94 @@
+#include "outbox/tables/table_list.h"
+
+#include <stdlib.h>
+
+static const char find_missing_grants[] =
+    "SELECT string_agg('changeagent.' || name, ', ') FROM unnest('{digests,reserve,resend,"
+    "begin_comparison,end_comparison}'::text[]) AS name "
+    "WHERE NOT has_function_privilege(to_regproc('changeagent.' || name), 'EXECUTE') "
+    "HAVING to_regclass('changeagent.tables') IS NOT NULL";
+
+enum {
+    PATTERN,
+    KEY,
+    FINGERPRINT,
+    NAME,
+    BROKEN,
+    GONE,
+    BACKFILLS,
+    SKIPPED,
+    DUE,
+    COUNT,
+    AGE,
+    HISTORY
+};
+static const char read_tables[] =
+    "SELECT pattern, key, fingerprint, coalesce(regexp_replace(rel::text, '^public[.]', ''), "
+    "pattern), broken, columns IS NULL, backfills, skipped, due, differences, "
+    "abs(extract(epoch FROM now() - compared_at))::bigint, "
+    "CASE WHEN substr(compared_history, 18) = server THEN left(compared_history, 16) END "
+    "FROM changeagent.tables ORDER BY columns IS NULL, pattern";
+
+static bool matches(struct span pattern, struct span key)
+{
+    while (pattern.size > 0) {
+        struct span word = span_take_until(&pattern, '/'), part = span_take_until(&key, '/');
+        if (part.size == 0 || !(span_is(word, "*") || span_equal(word, part)))
+            return false;
+    }
+    return key.size == 0;
+}
+
+enum err table_list_read(struct table_list *list, struct session *session)
+{
+    TRY(SESSION_RUN(session, find_missing_grants));
+    if (PQntuples(session->result) == 0)
+        return ERR_NONE; /* the schema is missing, or is of an earlier release */
+    if (*session_text(session, 0, 0) != '\0')
+        return session_fail(session, ERR_DENIED, "the relay's role lacks GRANT EXECUTE",
+                            "the role needs GRANT EXECUTE ON FUNCTION %s; see docs/postgresql.md",
+                            session_text(session, 0, 0));
+    TRY(SESSION_RUN(session, read_tables));
+    list->count = (uint32_t)PQntuples(session->result);
+    list->at = bytes_zeroed(list->count + 1, sizeof *list->at);
+    for (int row = 0; row < (int)list->count; row++)
+        list->at[row] = (struct published_table){
+            .number = (uint32_t)row,
+            .pattern = session_text(session, row, PATTERN),
+            .key_template = session_text(session, row, KEY),
+            .fingerprint = session_text(session, row, FINGERPRINT),
+            .name = session_text(session, row, NAME),
+            .broken = session_text(session, row, BROKEN),
+            .is_unpublished = session_flag(session, row, GONE),
+            .backfills = session_flag(session, row, BACKFILLS),
+            .has_skipped = session_flag(session, row, SKIPPED),
+            .is_due = session_flag(session, row, DUE),
+            .stored_differences = session_number(session, row, COUNT),
+            .compared_age_s = session_number(session, row, AGE),
+            .compared_history = strtoull(session_text(session, row, HISTORY), NULL, 16)};
+    list->strings = session->result;
+    session->result = NULL;
+    return ERR_NONE;
+}
+
+void table_list_close(struct table_list *list)
+{
+    bytes_free(list->at);
+    PQclear(list->strings);
+    *list = (struct table_list){0};
+}
+
+struct published_table *table_list_owner(const struct table_list *list, struct span key)
+{
+    if (key.size == 0 || key.data[key.size - 1] == '/' || memchr(key.data, 0, key.size) != NULL)
+        return NULL;
+    for (uint32_t i = 0; i < list->count; i++)
+        if (matches(SPAN_TEXT(list->at[i].pattern), key))
+            return &list->at[i];
+    return NULL;
+}
+
+struct span table_list_prefix(const struct published_table *table)
+{
+    return SPAN(table->pattern, strcspn(table->pattern, "*"));
+}

@@ -1,0 +1,48 @@
+/* table_list.h - the published tables of a database, as the view changeagent.tables shows them. */
+#ifndef OUTBOX_TABLES_TABLE_LIST_H
+#define OUTBOX_TABLES_TABLE_LIST_H
+
+#include "outbox/tables/repair_plan.h"
+#include "outbox/tables/session.h"
+
+enum { TABLE_PATTERN_MAX = 256 };
+
+/* The strings belong to the list. */
+struct published_table {
+    uint32_t number; /* its position in the list */
+    const char *pattern, *key_template, *fingerprint;
+    const char *name;   /* the pattern if there is no table */
+    const char *broken; /* why, with the remedy; or empty */
+    bool is_unpublished, backfills, has_skipped, is_due;
+    /* The stored verdict. Its history is 0 if there is none, or the database has restarted. */
+    uint64_t stored_differences, compared_age_s, compared_history;
+
+    /* For repair_run, which clears `is_selected` when it has finished with the table. */
+    bool is_selected, has_failed;
+    struct repair_plan plan;
+    char began[48]; /* the start of the last comparison, by the clock of the database */
+    struct table_failure failure;
+
+    /* For the relay: how often in a row its comparison has failed, and when it tries again. */
+    uint32_t failures;
+    uint64_t retry_ms;
+};
+
+struct table_list {
+    struct published_table *at;
+    uint32_t count;
+    PGresult *strings;
+};
+
+/* Fills an empty list. Returns the errors of session_run; ERR_DENIED if any grant is missing. */
+MUST_USE enum err table_list_read(struct table_list *list, struct session *session);
+void table_list_close(struct table_list *list);
+
+/* Returns the table that owns the key, or NULL. An unpublished table owns only what no other does.
+ */
+struct published_table *table_list_owner(const struct table_list *list, struct span key);
+
+/* Returns the beginning that all keys of the table have in common. */
+struct span table_list_prefix(const struct published_table *table);
+
+#endif

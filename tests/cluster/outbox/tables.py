@@ -1,0 +1,133 @@
+"""changeagent.publish, and what its trigger does with unusual tables, values and migrations."""
+import pytest
+from kit.changes import changes_of
+from kit.harness import check
+from kit.nodes import one_node, wait_level
+from kit.outbox import HANDWRITTEN, RELAY, Postgres, Relay, Session, recipe, relay_of_1_2, schema_of, wait_finding
+from kit.tables import CANNOT_TELL, DIFFERENT, PRICE, PUBLISH, Shop, check_prices, encoded, replay
+
+TABLES = """CREATE EXTENSION citext; CREATE TABLE plain (id int PRIMARY KEY, a int); CREATE TABLE keyless (id int);
+    CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); CREATE TABLE arrays (id int[] PRIMARY KEY);
+    CREATE TABLE folded (id citext PRIMARY KEY); CREATE VIEW seen AS TABLE plain;
+    CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child () INHERITS (parent);
+    CREATE TABLE forced (id int PRIMARY KEY); ALTER TABLE forced ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;"""
+MISTAKES = {
+    "'plain', '{id}/a'": "Begin with a word", "'plain', 'a/x{id}'": "Begin with a word", "'plain', NULL": "Begin with",
+    "'plain', 'a/{ID}'": "choose from {id,a}", "'plain', 'a/{id}', '{b}'": 'no stored column "b"',
+    "'plain', 'a/{a}'": "Use {id}", "'plain', 'a/{id}', tag => 'a b'": "{tenant}/prices",
+    "'plain', 'shop/x/{a}/{id}'": "another word", "'plain', 'shop/{a}/price/{id}'": "another word",
+    "'price', 'shop/{tenant}/price/{id}', '{euro}'": "choose from", "'keyless', 'a/{id}'": "add one",
+    "'deferred', 'a/{id}'": "replace it", "'arrays', 'a/{id}'": "use types", "'folded', 'a/{id}'": "use types",
+    "'seen', 'a/{id}'": "holds the data", "'changeagent.outbox', 'a/{id}'": "holds the data",
+    "'parent', 'a/{id}'": "publish each", "'forced', 'a/{id}'": "NO FORCE"}
+CATALOG = "SELECT xmin, * FROM changeagent.published; SELECT oid FROM pg_trigger ORDER BY 1; TABLE changeagent.outbox"
+
+
+def test_a_mistake_gets_its_remedy_and_a_repeated_call_changes_nothing(sandbox):
+    with Shop() as shop:
+        check("tag shop/{tenant}/price and the columns eur, id, tenant;" in shop.own(TABLES + PRICE % 3 + PUBLISH), "")
+        before = shop.sql(CATALOG)
+        for arguments, remedy in MISTAKES.items():
+            said = shop.try_sql("SET ROLE owner; SELECT changeagent.publish(%s)" % arguments).stderr
+            check(remedy in said, "%s: %s" % (arguments, said))
+        check(shop.own(PUBLISH + PUBLISH.replace(", '{eur}'", "")).count("nothing has changed") == 2, "")
+        check(shop.sql(CATALOG) == before, "something has changed")
+        check("need changeagent-outbox --repair" in shop.own(PUBLISH.replace("eur", "eur,cost")), "")
+
+
+def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sandbox):
+    node = one_node(sandbox)
+    with Postgres() as shop:
+        shop.sql("CREATE ROLE app; CREATE ROLE other;" + PRICE % 3 + "ALTER TABLE price OWNER TO app")
+        remedy = shop.try_sql(PUBLISH).stderr.splitlines()[0].split(" run ")[1]
+        shop.sql(remedy + "; REVOKE INSERT ON changeagent.outbox FROM app")
+        check(remedy in shop.try_sql(PUBLISH).stderr, "the application's writes would fail")
+        shop.sql(remedy + ";" + schema_of(RELAY) + "SET ROLE app;" + PUBLISH + "UPDATE price SET eur = 9")
+        Relay(sandbox, shop, [node], argv=[relay_of_1_2()])
+        check_prices(shop, node)
+        shop.sql("ALTER TABLE price OWNER TO other; UPDATE price SET eur = 8")
+        check("another owner" in shop.sql("TABLE changeagent.skipped"), "its casts would run as app")
+        check("set_owner('other')" in shop.sql("SELECT broken FROM changeagent.tables"), "")
+
+
+def test_no_migration_makes_a_write_fail(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        rows = "SELECT xmin, xmax, ctid FROM price"
+        before = shop.own(PRICE % 2500 + "GRANT ALL ON price TO app;" + rows)
+        shop.own(PUBLISH)
+        shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        check(shop.sql(rows) == before, "the backfill has changed or locked rows")
+        app = Session(sandbox, shop.place() + " user=app")
+        app.sql("UPDATE price SET cost = 'hidden'")
+        check([change["ctype"] for change in changes_of(node)] == ["application/json"] * 2500, "other changes")
+        for migration in "ALTER id TYPE bigint", "ADD secret int DEFAULT 7", "DROP cost", "ALTER eur TYPE float8":
+            shop.own("ALTER TABLE price " + migration)
+            app.sql("UPDATE price SET eur = eur + 1, tenant = tenant || '/' WHERE id = 1")
+            check_prices(shop, node, migration)
+        shop.own("ALTER TABLE price RENAME eur TO count")
+        count = len(changes_of(node))
+        app.sql("UPDATE price SET count = 0 WHERE id = 2; DELETE FROM price WHERE id = 3")
+        wait_finding(node, "table price is broken")
+        shop.wait_empty()
+        check([change["key"] for change in changes_of(node)[count:]] == ["shop/t1/price/3"], "other changes")
+        check("renamed" in shop.run([node], "--repair", code=CANNOT_TELL), "")
+        check("Give a list of columns" in shop.try_sql(PUBLISH.replace(", '{eur}'", "")).stderr, "")
+        shop.own(PUBLISH.replace("eur", "count"))
+        shop.run([node], "--repair")
+        check_prices(shop, node, columns="id, tenant, count")
+        wait_finding(node, None)
+        app.sql("BEGIN; TRUNCATE price; INSERT INTO price VALUES (2, 't0', 1); COMMIT")
+        check_prices(shop, node, columns="id, tenant, count")
+
+
+def test_no_value_makes_a_write_or_a_comparison_fail(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own(r"""CREATE TABLE doc (id text PRIMARY KEY, body json, hidden json);
+            SELECT changeagent.publish('doc', 'doc/{id}', '{body}');
+            INSERT INTO doc VALUES ('nul', '1'), ('gone', '1'); UPDATE doc SET body = '"\u0000"';
+            DELETE FROM doc WHERE id = 'gone';
+            INSERT INTO doc VALUES ('large', to_json(repeat('x', 1 << 20)), NULL), (repeat('k', 1100), '1', NULL),
+                ('a', '1', '"\u0000"'), ('b', '1', to_json(repeat('x', 5 << 20)));
+            UPDATE changeagent.published SET backfills = false""")
+        shop.relay(sandbox, [node], "--compare-every", "0")
+        wait_finding(node, "table doc has skipped writes")
+        check("no form as JSON: 3\n" in shop.run([node], "--repair", code=DIFFERENT), "")
+        check(sorted(replay(changes_of(node))) == ["doc/a", "doc/b", "doc/nul"], "other keys")
+        wait_finding(node, "table doc differs in 3 keys")
+        check(shop.sql("SELECT due, count(*) FROM changeagent.tables, changeagent.skipped GROUP BY 1") == "f|4", "")
+        shop.own("DELETE FROM doc WHERE length(id) > 9; UPDATE doc SET body = '2'")
+        shop.run([node], "--compare")
+        wait_finding(node, None)
+
+
+@pytest.mark.parametrize("encoding", ["UTF8", "LATIN1", "SQL_ASCII"])
+def test_a_key_of_any_type_leads_back_to_its_row(sandbox, encoding):
+    node, texts = wait_level(one_node(sandbox)), ["", ".", "a/b", "é %41", "*", '"\\{', "NULL", "\n"]
+    with Shop() as shop:
+        shop.create("other", encoding)
+        shop.own("""CREATE TYPE mood AS ENUM ('o k'); CREATE DOMAIN code AS char(3) NOT NULL;
+            CREATE TABLE "It's" ("t %" text, t timestamptz, item bytea, key mood, chosen code, n numeric, span interval,
+                PRIMARY KEY (n, "t %", t, item, key, chosen));
+            INSERT INTO "It's" SELECT text, now(), 'a', 'o k', 'a', n / 4.0, '1 day'
+                FROM generate_series(1, 130) AS n, unnest(ARRAY['TEXTS']) AS text;
+            SELECT changeagent.publish('"It''s"', 'k/{t %}/{t}/{item}/{key}/{chosen}/{n}')
+            """.replace("TEXTS", "','".join(texts)), "other")
+        shop.relay(sandbox, [node], database="other")
+        shop.wait_backfilled("other")
+        shop.own("""SET intervalstyle = sql_standard; UPDATE "It's" SET n = -n WHERE n < 1""", "other")
+        shop.run([node], "--compare", database="other")
+        state = replay(changes_of(node))
+        check(len(state) == 1040 and {key.split("/")[1] for key in state} == set(map(encoded, texts)), list(state)[:9])
+
+
+def test_publish_replaces_the_handwritten_trigger_without_a_change(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own(PRICE % 5 + HANDWRITTEN + recipe("docs/upgrades.md", "changeagent.publish"))
+        shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        shop.run([node], "--compare")
+        check(len(changes_of(node)) == 5, "rows were sent again")

@@ -1,0 +1,181 @@
+"""Comparisons and repairs of published tables, together with restores, validators, quotas and permissions."""
+import signal
+import subprocess
+
+import pytest
+from kit.backups import backup, restore_in_place
+from kit.changes import changes_of, deletion, keyed, write
+from kit.commands import command, endpoints_of, execute
+from kit.credentials import start_keyed_nodes
+from kit.harness import PATIENCE_S, check, wait_for
+from kit.nodes import one_node, wait_level
+from kit.outbox import PROGRAMS, RELAY, ROW, Session, recipe, schema_of, wait_finding
+from kit.tables import CANNOT_TELL, DIFFERENT, PAGE, PRICE, PUBLISH, Shop, check_prices, replay
+from kit.validators import Validator, set_validator
+
+CHANGES = """UPDATE price SET eur = 99 WHERE id = 1; DELETE FROM price WHERE id = 2;
+    INSERT INTO price VALUES (0, 't0', 1);"""
+CHANGED_KEYS = ["shop/t0/price/0", "shop/t0/price/2", "shop/t1/price/1"]
+
+
+@pytest.fixture
+def published(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own(PRICE % 20 + PUBLISH)
+        relay = shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        yield node, shop, relay
+
+
+def start_command(sandbox, shop, node, *words):
+    return sandbox.run([RELAY, "--postgres", shop.relay_place(), "--endpoints", endpoints_of([node]), *words],
+                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+
+@pytest.mark.parametrize("side", ["cluster", "database"])
+def test_after_a_restore_only_a_repair_writes_and_only_the_differences(sandbox, published, side):
+    (node, shop, _), saved = published, sandbox.dir + "/backup"
+    backup(node, saved)
+    execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved + ".dump", shop.place(), code=0)
+    shop.own(CHANGES)
+    shop.wait_empty()
+    if side == "cluster":
+        restore_in_place(sandbox, node, saved)
+    else:
+        execute(PROGRAMS + "pg_restore", "--clean", "-1", "-d", shop.place(), saved + ".dump", code=0)
+        shop.own(schema_of(RELAY) + PUBLISH.replace("eur", "id") + "SELECT changeagent.unpublish('price');" + PUBLISH)
+    count = 20 if side == "cluster" else 23
+    wait_finding(node, "table price differs in 3 keys")
+    check("add --delete 1." in shop.run([node], "--repair", code=DIFFERENT), "")
+    check(len(changes_of(node)) == count, "something was written")
+    shop.run([node], "--repair", "shop/*/price/*", "--delete=1")
+    check(sorted(change["key"] for change in changes_of(node)[count:]) == CHANGED_KEYS, "other keys were written")
+    check_prices(shop, node)
+    shop.sql("UPDATE changeagent.relay SET lost = NULL")
+    wait_finding(node, None)
+
+
+@pytest.mark.parametrize("side", ["cluster", "database"])
+def test_a_failover_during_a_comparison_gives_no_verdict(sandbox, published, side):
+    """The keys have been read, and are equal to the rows, when the cluster loses some."""
+    (node, shop, relay), saved = published, sandbox.dir + "/backup"
+    backup(node, saved)
+    shop.own(CHANGES)
+    shop.wait_empty()
+    relay.kill()
+    blocker = Session(sandbox, shop.place())
+    blocker.sql("BEGIN; LOCK price")
+    comparison = start_command(sandbox, shop, node, "--compare")
+    wait_for("the first read of rows", lambda: shop.sql("SELECT 1 FROM pg_locks WHERE NOT granted"))
+    comparison.send_signal(signal.SIGSTOP)
+    blocker.sql("COMMIT")
+    if side == "cluster":
+        restore_in_place(sandbox, node, saved)
+        write(node, *[keyed("other")] * 9)
+    else:
+        shop.control("pg_ctl", "stop", "-m", "immediate")
+        shop.start()
+    comparison.send_signal(signal.SIGCONT)
+    check(comparison.wait(PATIENCE_S) == CANNOT_TELL, comparison.stdout.read())
+
+
+def test_another_database_overwrites_and_deletes_nothing(sandbox, published):
+    node, shop, relay = published
+    relay.kill()
+    shop.create("empty", "UTF8")
+    check("no such table" in shop.run([node], "--repair", code=CANNOT_TELL, database="empty"), "")
+    shop.own(PRICE % 1 + CHANGES + PUBLISH, "empty")
+    shop.relay(sandbox, [node], database="empty", name="second")
+    wait_finding(node, "table price differs in 20 keys", name="outbox.empty")
+    check("another database" in shop.run([node], "--repair", "--delete", "18", code=DIFFERENT, database="empty"), "")
+    check([change["key"] for change in changes_of(node)[20:]] == ["shop/t0/price/0"], "more than the absent key")
+    shop.sql("UPDATE changeagent.relay SET sent = overlay(sent PLACING '0123456789' FROM 5)")
+    check("another cluster" in shop.run([node], "--repair", code=CANNOT_TELL), "")
+
+
+def test_a_repair_deletes_under_the_old_tag_and_after_unpublish(sandbox, published):
+    node, shop, _ = published
+    write(node, keyed("shop/t0/price/x\"é"), keyed("shop/t0/price/2/note"))
+    shop.own(PUBLISH.replace(");", ", '{tenant}');"))
+    shop.run([node], "--repair", "--delete", "1")
+    check([len(replay(changes_of(node, tags=[tag]))) for tag in ("shop/t0/price", "t0")] == [0, 10], "a tag is left")
+    shop.own("SELECT changeagent.unpublish('price'); SELECT changeagent.publish('price', 'shop/t0/price/{id}')")
+    shop.run([node], "--repair", "--delete", "10")
+    check(len(replay(changes_of(node))) == 21 and shop.sql("SELECT count(*) FROM changeagent.tables") == "1", "")
+
+
+def test_a_detached_partition_is_found_and_repaired(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own("CREATE TABLE price (id int PRIMARY KEY, tenant text, eur int) PARTITION BY RANGE (id);" + PUBLISH)
+        shop.sql("""CREATE TABLE low PARTITION OF price FOR VALUES FROM (0) TO (5);
+            CREATE TABLE high PARTITION OF price DEFAULT; INSERT INTO price SELECT generate_series(1, 9), 't';
+            UPDATE price SET id = 11 WHERE id = 1; DELETE FROM high WHERE id = 9""")
+        shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        check_prices(shop, node)
+        shop.sql("ALTER TABLE price DETACH PARTITION low; DELETE FROM low;"
+                 "UPDATE changeagent.published SET compared_at = now() - interval '10 minutes'")
+        wait_finding(node, "table price differs in 3 keys")
+        shop.run([node], "--repair", "--delete", "3")
+        check_prices(shop, node)
+
+
+def test_a_repair_names_the_transaction_that_it_waits_for(sandbox, published):
+    node, shop, _ = published
+    write(node, deletion("shop/t1/price/1"))
+    Session(sandbox, shop.place("postgres")).sql("BEGIN; SELECT pg_current_xact_id()")
+    writer = Session(sandbox, shop.place())
+    pid = writer.sql("BEGIN;" + CHANGES + "SELECT pg_backend_pid()")
+    repair = start_command(sandbox, shop, node, "--repair")
+    check(any("(pid %s, role postgres)" % pid in line for line in repair.stdout), "it did not wait")
+    writer.sql("COMMIT")
+    check(repair.wait(PATIENCE_S) == 0, repair.stdout.read())
+    check_prices(shop, node)
+
+
+def test_old_rows_that_the_cluster_refuses_stop_no_others(sandbox):
+    node, validator = wait_level(one_node(sandbox)), Validator()
+    set_validator(node, url=validator.url, prefix="shop/")
+    validator.status = 503
+    with Shop() as shop:
+        shop.own(PRICE % 1500 + "UPDATE price SET eur = 0 WHERE id IN (1, 1200);" + PUBLISH)
+        relay = shop.relay(sandbox, [node]).wait_for("repair_dropped")
+        shop.sql(ROW % "1")
+        wait_for("another row", lambda: changes_of(node))
+        validator.status = 0
+        shop.wait_backfilled()
+        wait_finding(node, "table price differs in 2 keys")
+        check(len(changes_of(node)) == 1499, "%d changes" % len(changes_of(node)))
+        check("refused rows with E_REJECTED" in shop.run([node], "--repair", code=DIFFERENT), "")
+        relay.check_no_trouble()
+
+
+def test_a_backfill_finishes_within_a_quota(sandbox):
+    node = wait_level(one_node(sandbox))
+    command(node, "rule", "set", "shop/t0/*", "--changes-per-second", "50")
+    with Shop() as shop:
+        shop.own(PRICE % 500 + PUBLISH)
+        relay = shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        check_prices(shop, node)
+        check("log_waits" not in relay.said(), relay.said())
+
+
+def test_missing_rights_are_named(sandbox):
+    authority, (node,) = start_keyed_nodes(sandbox, 1)
+    with Shop() as shop:
+        shop.own(PRICE % 3 + PUBLISH + 'REVOKE ALL ON changeagent.tables FROM "changeagent-outbox";'
+                 'REVOKE ALL ON FUNCTION changeagent.resend FROM "changeagent-outbox"')
+        keys = "--endpoints", node.keyed.api, "--credentials"
+        shop.relay(sandbox, [], *keys, authority.client("outbox", ["*"], ["*"]))
+        wait_finding(node, "the relay's role lacks GRANT")
+        check("changeagent.resend" in shop.run([node], "--compare", code=CANNOT_TELL), "")
+        shop.own(recipe(PAGE, "GRANT USAGE"))
+        shop.wait_backfilled()
+        wait_finding(node, None)
+        said = shop.run([], *keys, authority.client("tags", ["shop/*"]), "--compare", code=CANNOT_TELL)
+        check("may not read every key" in said, said)
+        shop.own("ALTER TABLE price ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+        check("row-level security" in shop.run([node], "--repair", "--delete", "9", code=CANNOT_TELL), "")

@@ -1,0 +1,171 @@
+"""Repairs a damaged log among random transactions. SEED=n repeats the choices of a run, although not its timing.
+
+Only the log is damaged, so the changes that the trigger has captured are the true history of each key. They must end
+in the rows of the table, and a repair may only repeat what the last of them has said."""
+import concurrent.futures
+import json
+import os
+import random
+import subprocess
+import threading
+
+import pytest
+from kit.commands import endpoints_of, execute
+from kit.harness import alone_when_long, ask_until, check, has_long_form, put_map, wait_for, wait_leader
+from kit.nodes import wait_level
+from kit.outbox import PSQL, RELAY, Relay, start_pgbouncer
+from kit.tables import EQUAL, Shop, check_same, encoded, is_repair
+
+ROWS = 900
+TENANTS = "acme", "a/b", ".é %", ""
+ZONES = "UTC", "Asia/Tokyo", "America/St_Johns"
+LEVELS = "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
+CONFLICTS = "40001", "40P01", "23505"
+SCHEMA = """
+CREATE TABLE price (id int PRIMARY KEY, tenant text, n int, at timestamptz DEFAULT now(), hidden int);
+CREATE TABLE item (LIKE price INCLUDING ALL) PARTITION BY RANGE (id);
+CREATE TABLE only_part PARTITION OF item DEFAULT;
+GRANT ALL ON price, item TO app;
+CREATE FUNCTION again() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    EXECUTE format((ARRAY['UPDATE %s SET n = n + 1', 'UPDATE %s SET n = n + 1, tenant = ''acme''', 'DELETE FROM %s'])
+                   [1 + new.n % 3] || ' WHERE id = $1', TG_ARGV[0]) USING new.id;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER a AFTER INSERT OR UPDATE ON price FOR EACH ROW WHEN (new.n % 10 = 0) EXECUTE FUNCTION again(price);
+CREATE TRIGGER a AFTER INSERT OR UPDATE ON item FOR EACH ROW WHEN (new.n % 10 = 0) EXECUTE FUNCTION again(item);
+SELECT changeagent.publish('price', 'shop/{id}', '{n,at}', '{tenant}/prices'),
+       changeagent.publish('item', 'shop/{tenant}/item/{id}', '{n,at}');
+INSERT INTO price SELECT generate_series(0, 899), 'acme', 1;
+INSERT INTO item TABLE price;
+
+-- A repair is slow between its read and its commit.
+CREATE FUNCTION linger() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.06); RETURN NULL; END';
+CREATE TRIGGER linger AFTER INSERT ON changeagent.outbox FOR EACH STATEMENT WHEN (session_user <> 'app')
+    EXECUTE FUNCTION linger();
+"""
+INSERT = ("INSERT INTO {table} (id, tenant, n) VALUES ({id}, {tenant}, {n})"
+          " ON CONFLICT (id) DO UPDATE SET n = {n}, tenant = {tenant}")
+UPDATE = "UPDATE {table} SET n = {n}, at = clock_timestamp() WHERE id = {id}"
+DELETE = "DELETE FROM {table} WHERE id = {id}"
+STATEMENTS = (INSERT, INSERT, UPDATE, UPDATE, DELETE, DELETE + ";" + INSERT,
+              "UPDATE {table} SET tenant = {tenant} WHERE id = {id}",
+              "UPDATE {table} SET id = {other} WHERE id = {id}",
+              "UPDATE {table} SET hidden = {n} WHERE id = {id}",
+              "SAVEPOINT s;" + UPDATE + "; ROLLBACK TO s")
+SLOW = "UPDATE {table} SET n = {n} WHERE id BETWEEN {id} AND {id} + 8; SELECT FROM pg_sleep({pause})"
+
+
+def address(table, tenant, number):
+    """The key and the tag of a row."""
+    if table == "price":
+        return "shop/%d" % number, encoded(tenant) + "/prices"
+    return "shop/%s/item/%d" % (encoded(tenant), number), "shop/%s/item" % encoded(tenant)
+
+
+class Writer:
+    def __init__(self, sandbox, shop, seed, number):
+        self.draw, self.commits, self.is_slow = random.Random(seed * 10 + number), 0, number < 2
+        self.begin = "BEGIN ISOLATION LEVEL %s; SET LOCAL timezone = '%s'" % (LEVELS[number % 3], ZONES[number // 2])
+        self.psql = sandbox.run([*PSQL, "-v", "ON_ERROR_STOP=0", "-o", os.devnull, shop.place() + " user=app"],
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+
+    def statement(self, form):
+        draw = self.draw
+        return form.format(table=draw.choice(("price", "item")), id=draw.randrange(ROWS), other=draw.randrange(ROWS),
+                           tenant=draw.choice(["NULL"] + ["'%s'" % tenant for tenant in TENANTS] * 3),
+                           n=draw.randrange(1 << 30), pause=draw.random() / 6)
+
+    def run(self, stop):
+        while not stop.is_set():
+            forms = [SLOW] if self.is_slow else self.draw.choices(STATEMENTS, k=self.draw.choice((1, 1, 3)))
+            end = "COMMIT" if self.draw.random() < 0.9 else "ROLLBACK"
+            text = ";".join([self.begin, *map(self.statement, forms), end])
+            print(text.replace(";", r"\;") + ";\n\\echo :SQLSTATE\n\\if :ERROR\nROLLBACK;\n\\endif",
+                  file=self.psql.stdin, flush=True)
+            state = self.psql.stdout.readline().strip()
+            check(state == "00000" or state in CONFLICTS, "a write has failed with %r: %s" % (state, text))
+            self.commits += (state, end) == ("00000", "COMMIT")
+
+
+class Judge:
+    """`captured` and `state` map keys to a tag and a value. `by_tag` is what the followers of the tags have."""
+
+    def __init__(self):
+        self.since, self.repairs, self.captured, self.state, self.by_tag = 0, 0, {}, {}, {}
+
+    def take(self, change, following):
+        key, tag = change["key"], (change.get("tags") or [None])[0]
+        value = None if change.get("delete") else (tag, json.loads(change["data"]))
+        self.state[key] = value
+        if is_repair(change):
+            self.repairs += 1
+            changes_tag = value is None and is_repair(following) and following["key"] == key
+            check(changes_tag or value == self.captured.get(key),
+                  "change %d repairs %s to %s, after a write of %s" % (change["id"], key, value, self.captured.get(key)))
+        elif "outbox-id" in change.get("headers", {}):
+            self.captured[key] = self.by_tag[key, tag] = value
+
+    def check(self, shop, node):
+        changes, page, table = [], {"at_end": False}, {}
+        while not page["at_end"]:
+            page = ask_until(node.places()["api"], "list", "list_is", since=self.since, limit=10000,
+                             consistency="linearizable")
+            changes += page["changes"]
+            self.since = changes[-1]["id"] if changes else self.since
+        for change, following in zip(changes, changes[1:] + [{}]):
+            self.take(change, following)
+        for name in "price", "item":
+            for row in map(json.loads, shop.sql("SET timezone = UTC; SELECT to_jsonb(t) - 'hidden' FROM %s AS t"
+                                                " WHERE tenant IS NOT NULL" % name).splitlines()):
+                key, tag = address(name, row["tenant"], row["id"])
+                table[key] = tag, row
+        check_same(self.captured, table, "captured")
+        check_same(self.by_tag, {(key, value[0]): value for key, value in table.items()}, "by tag")
+        check_same(self.state, table, "repaired")
+
+
+def damage(node, draw):
+    changes = []
+    for _ in range(1000):
+        key, tag = address(draw.choice(("price", "item")), draw.choice(TENANTS), draw.randrange(ROWS))
+        changes.append({"key": key, "tags": [tag], **draw.choice(({"delete": True}, {"data": b"0"}))})
+    wait_for("the damage", lambda: put_map(node.places()["api"], {"changes": changes})["verb"] == "put_done")
+
+
+@has_long_form
+@alone_when_long
+@pytest.mark.parametrize("way", ["direct", "pooled"])
+def test_no_repair_overtakes_a_write(sandbox, way):
+    seed = int(os.environ.get("SEED") or random.randrange(1 << 31))
+    sandbox.say("SEED=%d" % seed)
+    draw, judge, nodes, rounds = random.Random(seed), Judge(), sandbox.cluster(3).nodes, 0
+    wait_level(wait_leader(nodes))
+    with Shop("deadlock_timeout=50", "fsync=off") as shop, concurrent.futures.ThreadPoolExecutor(7) as threads:
+        shop.own("ALTER DATABASE shop RESET enable_indexscan;" + SCHEMA)
+        place = start_pgbouncer(sandbox, shop) % "transaction" if way == "pooled" else shop.relay_place()
+        relays = [Relay(sandbox, shop, nodes, "relay%d" % poll_ms, poll_ms, place) for poll_ms in (10, 100)]
+        writers = [Writer(sandbox, shop, seed, number) for number in range(6)]
+        argv = RELAY, "--postgres", place, "--endpoints", endpoints_of(nodes)
+        shop.wait_backfilled()
+        while rounds < 4 or sum(writer.commits for writer in writers) < sandbox.times(0, 200_000):
+            stop, leader, rounds = threading.Event(), wait_leader(nodes), rounds + 1
+            writing = [threads.submit(writer.run, stop) for writer in writers]
+            try:
+                execute(*argv, "--compare", code=EQUAL)
+                damage(leader, draw)
+                repair = threads.submit(execute, *argv, "--repair", "--delete", "1000", code=EQUAL)
+                concurrent.futures.wait([repair], draw.random())
+                victim = leader if rounds % 4 == 0 else draw.choice(relays)
+                victim.kill()
+                victim.start()
+                repair.result()
+            finally:
+                stop.set()
+            for writer in writing:
+                writer.result()
+            shop.wait_empty()
+            judge.check(shop, wait_leader(nodes))
+        check(judge.repairs > 0, "nothing was repaired")
+        check(shop.sql("SELECT is_called FROM changeagent.skipped_id_seq") == "f", "a write was skipped")
+        sandbox.say("%d commits, and %d repairs that wrote %d rows" % (
+            sum(writer.commits for writer in writers), rounds, judge.repairs))
