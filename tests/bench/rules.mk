@@ -63,6 +63,11 @@ bench-neighbors: all
 bench-erasure: all
 	@/usr/bin/python3 -B tests/bench/erasure_bench.py $(ERASURE)
 
+# make bench-tables   Compare published tables with PostgreSQL's logical replication. TABLES=--help lists the rows. Needs root.
+.PHONY: bench-tables
+bench-tables: all
+	@/usr/bin/python3 -B tests/bench/tables_bench.py $(TABLES)
+
 # make bench-clients  Compare the speed of the Python and Node libraries with that of the C library.
 .PHONY: bench-clients
 bench-clients: all $(OUT)/tests/conformance/driver node-library
