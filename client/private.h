@@ -7,7 +7,6 @@
 #define CLIENT_PRIVATE_H
 
 #include "client/changeagent.h"
-#include "common/err.h"
 
 /* Returns true if a node could not read its data. Such an error fails the call, but a long-running
  * program should pause and try again, because nodes repair themselves. */
@@ -111,8 +110,8 @@ enum ca_code put_body_with_marks(struct ca *ca, struct ca_bytes body);
  * this right after the put has begun, before the next ca_poll. */
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
 
-/* Returns the error with which a node has last refused a put that is being retried, or ERR_NONE. */
-enum err put_last_refusal(struct ca *ca, uint64_t number);
+/* Returns true, with the reason, if a put waits for a quota or for a validator that is down. */
+bool put_is_held_up(struct ca *ca, uint64_t number, struct ca_error *reason);
 
 /* Later calls of ca_list, ca_list_keys, ca_scan, ca_scan_at, ca_get_key_at, ca_history and
  * watch_step ask the node to end each page after about `limit_us` of work. They also increase

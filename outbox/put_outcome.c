@@ -89,25 +89,20 @@ static enum put_outcome send_repair(struct ca *ca, struct noted_put *put,
 {
     struct ca_result result;
     uint64_t number;
-    enum err refusal = ERR_NONE;
+    bool is_cancelled = false;
     if (ca_put_begin(ca, &put->write, changes->at, changes->count, NULL, &number) != CA_OK) {
         *error = *ca_last_error(ca);
         return settle(ca, put, changes, error);
     }
     while (ca_next(ca, &result) != CA_OK) {
-        enum err last = put_last_refusal(ca, number);
-        if ((last == ERR_QUOTA || last == ERR_VALIDATOR) && ca_cancel(ca, number) == CA_OK)
-            refusal = last;
-        else
+        is_cancelled = put_is_held_up(ca, number, error) && ca_cancel(ca, number) == CA_OK;
+        if (!is_cancelled)
             ca_poll(ca, 10);
     }
     if (result.error.code == CA_OK)
         return arrive(put, result.cursor);
-    *error = result.error;
-    if (refusal != ERR_NONE) {
-        span_to_string(error->name, sizeof error->name, SPAN_TEXT(err_name(refusal)));
-        span_to_string(error->detail, sizeof error->detail, SPAN_TEXT(err_sentence(refusal)));
-    }
+    if (!is_cancelled)
+        *error = result.error;
     return settle(ca, put, changes, error);
 }
 

@@ -31,23 +31,23 @@ void comparison_note_result(const struct comparison *comparison, struct publishe
 {
     if (err == ERR_NONE)
         return;
-    table->failure = comparison->session->failure;
+    table->failure = comparison->io->failure;
     table->has_failed = true;
     table->is_selected = false;
 }
 
-enum err comparison_wait_for_relay(struct session *session, uint64_t id)
+enum err comparison_wait_for_relay(struct table_io *io, uint64_t id)
 {
-    return SESSION_WAIT(session, "rows stay in the outbox", find_waiting_row, DECIMAL(id));
+    return TABLE_IO_WAIT(io, "rows stay in the outbox", find_waiting_row, DECIMAL(id));
 }
 
 static enum err check_file(const struct comparison *comparison)
 {
     if (comparison->differences.error == NULL)
         return ERR_NONE;
-    return session_fail(comparison->session, ERR_IO, "a temporary file cannot be written",
-                        "a temporary file: %s; set TMPDIR to a directory with more space",
-                        comparison->differences.error);
+    return table_io_fail(comparison->io, ERR_IO, "a temporary file cannot be written",
+                         "a temporary file: %s; set TMPDIR to a directory with more space",
+                         comparison->differences.error);
 }
 
 /* ---- the log --------------------------------------------------------------------------------- */
@@ -58,42 +58,42 @@ static enum err check_history(const struct comparison *comparison, const char *t
     if (cursor_parse(SPAN_TEXT(text), &cursor) == ERR_NONE &&
         cursor.history == comparison->head.history)
         return ERR_NONE;
-    return session_fail(comparison->session, ERR_HISTORY, "the cluster was restored",
-                        "the cluster had a restore or failover during the comparison; try again");
+    return table_io_fail(comparison->io, ERR_HISTORY, "the cluster was restored",
+                         "the cluster had a restore or failover during the comparison; try again");
 }
 
 /* Unlike a scan, a read of the past is denied unless the certificate may see every key. */
 static enum err check_cluster(struct comparison *comparison, const char *sent)
 {
-    struct session *session = comparison->session;
+    struct table_io *io = comparison->io;
     struct ca_page *page = NULL;
     struct cursor cursor;
-    TRY(session_read_head(session, &comparison->head));
+    TRY(table_io_read_head(io, &comparison->head));
     if (cursor_parse(SPAN_TEXT(sent), &cursor) == ERR_NONE &&
         memcmp(cursor.cluster, comparison->head.cluster, sizeof cursor.cluster) != 0)
-        return session_fail(session, ERR_CONFIG, "the rows went to another cluster",
-                            "the relay of this database writes to another cluster; check "
-                            "--postgres and --endpoints");
+        return table_io_fail(io, ERR_CONFIG, "the rows went to another cluster",
+                             "the relay of this database writes to another cluster; check "
+                             "--postgres and --endpoints");
     enum ca_code code =
-        ca_history(session->ca, &(struct ca_history){.key = comparison->prefix, .limit = 1}, &page);
+        ca_history(io->ca, &(struct ca_history){.key = comparison->prefix, .limit = 1}, &page);
     ca_page_close(page);
-    return session_check(session, code);
+    return table_io_check(io, code);
 }
 
 /* Rows that are in the outbox already may have been written with other columns. */
 static enum err take_head(struct comparison *comparison)
 {
-    struct session *session = comparison->session;
-    TRY(SESSION_RUN(session, HIDING_TABLE));
-    if (PQntuples(session->result) > 0)
-        return session_fail(session, ERR_DENIED, "row-level security may hide rows",
-                            "row-level security may hide rows of changeagent.%s; give the role "
-                            "BYPASSRLS, or a policy with USING (true)",
-                            session_text(session, 0, 0));
-    TRY(SESSION_RUN(session, read_outbox));
-    TRY(check_cluster(comparison, session_text(session, 0, 1)));
-    TRY(comparison_wait_for_relay(session, session_number(session, 0, 0)));
-    return session_read_head(session, &comparison->head);
+    struct table_io *io = comparison->io;
+    TRY(TABLE_IO_RUN(io, HIDING_TABLE));
+    if (PQntuples(io->result) > 0)
+        return table_io_fail(io, ERR_DENIED, "row-level security may hide rows",
+                             "row-level security may hide rows of changeagent.%s; give the role "
+                             "BYPASSRLS, or a policy with USING (true)",
+                             table_io_text(io, 0, 0));
+    TRY(TABLE_IO_RUN(io, read_outbox));
+    TRY(check_cluster(comparison, table_io_text(io, 0, 1)));
+    TRY(comparison_wait_for_relay(io, table_io_number(io, 0, 0)));
+    return table_io_read_head(io, &comparison->head);
 }
 
 static void add_key(struct comparison *comparison, const struct ca_row *row)
@@ -113,20 +113,20 @@ static void add_key(struct comparison *comparison, const struct ca_row *row)
     sha256_add(&state, SPAN_OF(row->data));
     sha256_end(&state, hash);
     hex_encode(hash, DIGEST_BYTES, digest);
-    differences_add(&comparison->differences,
-                    &(struct sighting){SIGHTING_IN_LOG, table->number, SPAN_OF(row->key),
-                                       bytes_span(&tags), digest, 0});
+    row_diff_add(&comparison->differences,
+                 &(struct sighting){SIGHTING_IN_LOG, table->number, SPAN_OF(row->key),
+                                    bytes_span(&tags), digest, 0});
 }
 
 static enum err read_keys(struct comparison *comparison)
 {
-    struct session *session = comparison->session;
+    struct table_io *io = comparison->io;
     struct ca_scan scan = {.prefix = comparison->prefix, .limit = PAGE_ROWS};
     struct ca_page_info info = {0};
     SCOPED(bytes) after = {0};
     for (uint64_t count = 0; !info.at_end;) {
         struct ca_page *page;
-        TRY(session_check(session, ca_scan(session->ca, &scan, &page)));
+        TRY(table_io_check(io, ca_scan(io->ca, &scan, &page)));
         for (uint32_t i = 0; i < ca_page_count(page); i++, count++)
             add_key(comparison, ca_page_row(page, i));
         ca_page_info(page, &info);
@@ -137,7 +137,7 @@ static enum err read_keys(struct comparison *comparison)
         ca_page_close(page);
         TRY(err);
         TRY(check_file(comparison));
-        TRY(session->on_step(session, "keys read", count, 0));
+        TRY(io->on_step(io, "keys read", count, 0));
     }
     return ERR_NONE;
 }
@@ -147,52 +147,50 @@ static enum err read_keys(struct comparison *comparison)
 static enum err read_rows(struct comparison *comparison, struct published_table *table)
 {
     enum { KEY, TAG, DIGEST, SIZE, NEXT };
-    struct session *session = comparison->session;
+    struct table_io *io = comparison->io;
     SCOPED(bytes) next = {0};
     uint64_t count = 0;
     do {
         bytes_append(&next, "", 1);
         const char *after = (const char *)next.data;
         enum err err =
-            SESSION_RUN(session, read_digests, table->pattern, table->fingerprint, after, "false");
+            TABLE_IO_RUN(io, read_digests, table->pattern, table->fingerprint, after, "false");
         if (err == ERR_BAD_MESSAGE)
-            err = SESSION_RUN(session, read_digests, table->pattern, table->fingerprint, after,
-                              "true");
+            err = TABLE_IO_RUN(io, read_digests, table->pattern, table->fingerprint, after, "true");
         TRY(err);
         bytes_clear(&next);
-        for (int row = 0; row < PQntuples(session->result); row++, count++) {
+        for (int row = 0; row < PQntuples(io->result); row++, count++) {
             const struct sighting sighting = {.source = SIGHTING_IN_TABLE,
                                               .table = table->number,
-                                              .key = SPAN_TEXT(session_text(session, row, KEY)),
-                                              .tags = SPAN_TEXT(session_text(session, row, TAG)),
-                                              .digest = session_text(session, row, DIGEST),
-                                              .size = session_number(session, row, SIZE)};
+                                              .key = SPAN_TEXT(table_io_text(io, row, KEY)),
+                                              .tags = SPAN_TEXT(table_io_text(io, row, TAG)),
+                                              .digest = table_io_text(io, row, DIGEST),
+                                              .size = table_io_number(io, row, SIZE)};
             if (sighting.key.size > 0)
-                differences_add(&comparison->differences, &sighting);
-            bytes_append_span(&next, SPAN_TEXT(session_text(session, row, NEXT)));
+                row_diff_add(&comparison->differences, &sighting);
+            bytes_append_span(&next, SPAN_TEXT(table_io_text(io, row, NEXT)));
         }
         TRY(check_file(comparison));
-        TRY(session->on_step(session, "rows read", count, 0));
+        TRY(io->on_step(io, "rows read", count, 0));
     } while (next.size > 0);
     return ERR_NONE;
 }
 
 static enum err begin_table(struct comparison *comparison, struct published_table *table)
 {
-    TRY(SESSION_RUN(comparison->session, "SELECT changeagent.begin_comparison($1)",
-                    table->pattern));
+    TRY(TABLE_IO_RUN(comparison->io, "SELECT changeagent.begin_comparison($1)", table->pattern));
     span_to_string(table->began, sizeof table->began,
-                   SPAN_TEXT(session_text(comparison->session, 0, 0)));
+                   SPAN_TEXT(table_io_text(comparison->io, 0, 0)));
     return ERR_NONE;
 }
 
 static enum err count_differences(struct comparison *comparison, struct published_table *table)
 {
-    struct differences *differences = &comparison->differences;
+    struct row_diff *differences = &comparison->differences;
     memset(table->plan.counts, 0, sizeof table->plan.counts);
     for (enum difference_kind kind = 0; kind < DIFFERENCE_KINDS; kind++) {
-        differences_select(differences, table->number, kind);
-        for (struct difference difference; differences_next(differences, &difference);)
+        row_diff_select(differences, table->number, kind);
+        for (struct difference difference; row_diff_next(differences, &difference);)
             table->plan.counts[kind]++;
     }
     return check_file(comparison);
@@ -212,36 +210,35 @@ static void for_each_table(struct comparison *comparison,
 
 static void discard(struct comparison *comparison, struct span key)
 {
-    differences_add(&comparison->differences,
-                    &(struct sighting){.source = SIGHTING_OF_WRITE, .key = key});
+    row_diff_add(&comparison->differences,
+                 &(struct sighting){.source = SIGHTING_OF_WRITE, .key = key});
 }
 
 static enum err discard_pending(struct comparison *comparison)
 {
-    struct session *session = comparison->session;
-    TRY(SESSION_RUN(session, read_outbox));
-    uint64_t after = 0, last = session_number(session, 0, 0);
+    struct table_io *io = comparison->io;
+    TRY(TABLE_IO_RUN(io, read_outbox));
+    uint64_t after = 0, last = table_io_number(io, 0, 0);
     do {
-        TRY(SESSION_RUN(session, read_pending_keys, DECIMAL(after), DECIMAL(last),
-                        comparison->prefix));
-        for (int row = 0; row < PQntuples(session->result); row++) {
-            after = session_number(session, row, 0);
-            discard(comparison, SPAN_TEXT(session_text(session, row, 1)));
+        TRY(TABLE_IO_RUN(io, read_pending_keys, DECIMAL(after), DECIMAL(last), comparison->prefix));
+        for (int row = 0; row < PQntuples(io->result); row++) {
+            after = table_io_number(io, row, 0);
+            discard(comparison, SPAN_TEXT(table_io_text(io, row, 1)));
         }
-    } while (PQntuples(session->result) > 0);
+    } while (PQntuples(io->result) > 0);
     return ERR_NONE;
 }
 
 static enum err discard_relayed(struct comparison *comparison)
 {
-    struct session *session = comparison->session;
+    struct table_io *io = comparison->io;
     char cursor[CURSOR_TEXT_MAX];
     const struct ca_query query = {.cursor = cursor, .headers_only = true, .limit = PAGE_ROWS};
     const struct ca_key_filter filter = {.prefix = comparison->prefix};
     cursor_print(&comparison->head, cursor);
     for (struct ca_page_info info = {0}; !info.at_end;) {
         struct ca_page *page;
-        TRY(session_check(session, ca_list_keys(session->ca, &query, &filter, &page)));
+        TRY(table_io_check(io, ca_list_keys(io->ca, &query, &filter, &page)));
         for (uint32_t i = 0; i < ca_page_count(page); i++)
             if (outbox_changes_id_of(ca_page_row(page, i)).size > 0)
                 discard(comparison, SPAN_OF(ca_page_row(page, i)->key));
@@ -257,7 +254,7 @@ static enum err discard_relayed(struct comparison *comparison)
 
 static enum err compare(struct comparison *comparison)
 {
-    differences_open(&comparison->differences);
+    row_diff_open(&comparison->differences);
     for_each_table(comparison, begin_table);
     TRY(take_head(comparison));
     TRY(read_keys(comparison));
@@ -265,7 +262,7 @@ static enum err compare(struct comparison *comparison)
     /* Rows move from the outbox to the log, so none is missed in this order. */
     TRY(discard_pending(comparison));
     TRY(discard_relayed(comparison));
-    differences_find(&comparison->differences);
+    row_diff_find(&comparison->differences);
     for_each_table(comparison, count_differences);
     return ERR_NONE;
 }
@@ -280,7 +277,7 @@ void comparison_run(struct comparison *comparison)
 
 void comparison_close(struct comparison *comparison)
 {
-    differences_close(&comparison->differences);
+    row_diff_close(&comparison->differences);
 }
 
 enum err comparison_store(const struct comparison *comparison, const struct published_table *table,
@@ -288,8 +285,8 @@ enum err comparison_store(const struct comparison *comparison, const struct publ
 {
     char history[17];
     snprintf(history, sizeof history, "%016" PRIx64, comparison->head.history);
-    return SESSION_RUN(
-        comparison->session, "SELECT changeagent.end_comparison($1, $2, $3, $4, $5, $6)",
-        table->pattern, table->fingerprint, table->began, history,
-        DECIMAL(repair_plan_differences(&table->plan)), is_backfilled ? "true" : "false");
+    return TABLE_IO_RUN(comparison->io, "SELECT changeagent.end_comparison($1, $2, $3, $4, $5, $6)",
+                        table->pattern, table->fingerprint, table->began, history,
+                        DECIMAL(repair_plan_differences(&table->plan)),
+                        is_backfilled ? "true" : "false");
 }

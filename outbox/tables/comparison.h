@@ -5,16 +5,16 @@
 #ifndef OUTBOX_TABLES_COMPARISON_H
 #define OUTBOX_TABLES_COMPARISON_H
 
-#include "outbox/tables/differences.h"
+#include "outbox/tables/row_diff.h"
 #include "outbox/tables/table_list.h"
 
 /* The caller sets the first three members. Tables with the same prefix share one scan. */
 struct comparison {
-    struct session *session;
+    struct table_io *io;
     const struct table_list *tables;
     char prefix[TABLE_PATTERN_MAX + 1];
     struct cursor head;
-    struct differences differences;
+    struct row_diff differences;
 };
 
 /* Returns true if the table is selected and has the prefix. */
@@ -30,11 +30,11 @@ void comparison_close(struct comparison *comparison);
 MUST_USE enum err comparison_store(const struct comparison *comparison,
                                    const struct published_table *table, bool is_backfilled);
 
-/* If `err` is an error, gives the table the session's failure, and deselects it. */
+/* If `err` is an error, gives the table the last failure, and deselects it. */
 void comparison_note_result(const struct comparison *comparison, struct published_table *table,
                             enum err err);
 
 /* Waits until the outbox has no row up to this id. */
-MUST_USE enum err comparison_wait_for_relay(struct session *session, uint64_t id);
+MUST_USE enum err comparison_wait_for_relay(struct table_io *io, uint64_t id);
 
 #endif

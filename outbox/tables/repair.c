@@ -10,7 +10,8 @@ static const char find_older_transaction[] =
     "coalesce('pid ' || pid || ', role ' || usename, 'see pg_prepared_xacts')) "
     "FROM pg_snapshot_xip(pg_current_snapshot()) AS older "
     "LEFT JOIN pg_stat_activity ON backend_xid = older::xid "
-    "WHERE older < $1 AND (datname <> current_database()) IS NOT TRUE ORDER BY older LIMIT 1";
+    "LEFT JOIN pg_prepared_xacts ON transaction = older::xid WHERE older < $1 "
+    "AND (coalesce(datname, database) <> current_database()) IS NOT TRUE ORDER BY older LIMIT 1";
 static const char resend[] = "SELECT changeagent.resend($1, $2, $3, $4, $5, $6, $7, $8); "
                              "SELECT max(id) FROM changeagent.outbox";
 /* The next chunk may be read once the relay has chosen this one and the application's rows after
@@ -24,7 +25,7 @@ static const char read_dropped[] = "SELECT dropped, drop_error FROM changeagent.
 
 /* Writes either the deletions or the rows of one table. */
 struct writer {
-    struct session *session;
+    struct table_io *io;
     struct published_table *table;
     bool deletes;
     uint64_t *ids; /* reserved; the first `used` are taken */
@@ -43,14 +44,14 @@ static void writer_close(struct writer *writer)
     bytes_close(&writer->chunk_ids);
 }
 
-static enum err fail_refused(struct session *session, const struct repair_plan *plan)
+static enum err fail_refused(struct table_io *io, const struct repair_plan *plan)
 {
     bool is_denied = strcmp(plan->refusal, err_name(ERR_DENIED)) == 0;
-    return session_fail(session, ERR_REJECTED,
-                        is_denied ? "the certificate may not write its keys and tags"
-                                  : "the cluster refuses its rows",
-                        "the cluster keeps refusing the rows with %s; see the relay's log",
-                        plan->refusal);
+    return table_io_fail(io, ERR_REJECTED,
+                         is_denied ? "the certificate may not write its keys and tags"
+                                   : "the cluster refuses its rows",
+                         "the cluster keeps refusing the rows with %s; see the relay's log",
+                         plan->refusal);
 }
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
@@ -89,20 +90,20 @@ static void add_row(struct writer *writer, const char *key, const char *old_tags
 /* Adapts the pace to the rows that the relay has dropped. */
 static enum err check_dropped(struct writer *writer)
 {
-    struct session *session = writer->session;
-    TRY(SESSION_RUN(session, read_dropped));
-    bool has_dropped = session_number(session, 0, 0) != writer->dropped;
-    writer->dropped = session_number(session, 0, 0);
-    enum repair_step step = repair_plan_after_chunk(
-        &writer->table->plan, has_dropped ? session_text(session, 0, 1) : NULL);
+    struct table_io *io = writer->io;
+    TRY(TABLE_IO_RUN(io, read_dropped));
+    bool has_dropped = table_io_number(io, 0, 0) != writer->dropped;
+    writer->dropped = table_io_number(io, 0, 0);
+    enum repair_step step =
+        repair_plan_after_chunk(&writer->table->plan, has_dropped ? table_io_text(io, 0, 1) : NULL);
     if (step == REPAIR_STEP_PAUSE)
-        session_pause(session, SETBACK_PAUSE_MS);
-    return step == REPAIR_STEP_REFUSED ? fail_refused(session, &writer->table->plan) : ERR_NONE;
+        table_io_pause(io, SETBACK_PAUSE_MS);
+    return step == REPAIR_STEP_REFUSED ? fail_refused(io, &writer->table->plan) : ERR_NONE;
 }
 
 static enum err send_chunk(struct writer *writer)
 {
-    struct session *session = writer->session;
+    struct table_io *io = writer->io;
     uint64_t first_id = writer->ids[writer->used - writer->chunk_rows];
     const char *words[] = {resend,
                            writer->table->pattern,
@@ -114,35 +115,35 @@ static enum err send_chunk(struct writer *writer)
                            writer->deletes ? "true" : "false",
                            "false"};
     writer->chunk_rows = writer->chunk_bytes = 0;
-    enum err err = session_run(session, words);
+    enum err err = table_io_run(io, words);
     words[COUNT_OF(words) - 1] = "true"; /* is_careful */
-    TRY(err == ERR_BAD_MESSAGE ? session_run(session, words) : err);
-    TRY(SESSION_WAIT(session, "rows stay in the outbox", find_unchosen_row, DECIMAL(first_id),
-                     DECIMAL(session_number(session, 0, 0))));
+    TRY(err == ERR_BAD_MESSAGE ? table_io_run(io, words) : err);
+    TRY(TABLE_IO_WAIT(io, "rows stay in the outbox", find_unchosen_row, DECIMAL(first_id),
+                      DECIMAL(table_io_number(io, 0, 0))));
     return check_dropped(writer);
 }
 
 /* ---- reserved ids ---------------------------------------------------------------------------- */
 
 /* A transaction has its xid before it draws an id, so each that has a lower id is older. */
-static enum err wait_for_writers(struct session *session)
+static enum err wait_for_writers(struct table_io *io)
 {
-    TRY(SESSION_RUN(session, "SELECT pg_current_xact_id()"));
-    return SESSION_WAIT(session, "an older transaction stays open", find_older_transaction,
-                        DECIMAL(session_number(session, 0, 0)));
+    TRY(TABLE_IO_RUN(io, "SELECT pg_current_xact_id()"));
+    return TABLE_IO_WAIT(io, "an older transaction stays open", find_older_transaction,
+                         DECIMAL(table_io_number(io, 0, 0)));
 }
 
 static enum err reserve(struct writer *writer, uint32_t count)
 {
-    struct session *session = writer->session;
-    TRY(SESSION_RUN(session, "SELECT changeagent.reserve($1)", DECIMAL(count)));
+    struct table_io *io = writer->io;
+    TRY(TABLE_IO_RUN(io, "SELECT changeagent.reserve($1)", DECIMAL(count)));
     writer->ids = bytes_resize(writer->ids, count, sizeof *writer->ids);
     for (uint32_t i = 0; i < count; i++)
-        writer->ids[i] = session_number(session, (int)i, 0);
+        writer->ids[i] = table_io_number(io, (int)i, 0);
     writer->reserved = count;
     writer->used = 0;
-    TRY(wait_for_writers(session));
-    return comparison_wait_for_relay(session, writer->ids[count - 1]);
+    TRY(wait_for_writers(io));
+    return comparison_wait_for_relay(io, writer->ids[count - 1]);
 }
 
 /* A key whose tag has changed needs two. */
@@ -156,15 +157,15 @@ static bool lacks_ids(const struct writer *writer)
 static enum err write_kind(struct comparison *comparison, struct published_table *table,
                            enum difference_kind kind)
 {
-    struct session *session = comparison->session;
+    struct table_io *io = comparison->io;
     SCOPED(writer)
-    writer = {.session = session, .table = table, .deletes = kind == DIFFERENCE_EXTRA};
+    writer = {.io = io, .table = table, .deletes = kind == DIFFERENCE_EXTRA};
     struct difference difference;
     uint64_t done = 0, all = table->plan.counts[kind];
-    TRY(SESSION_RUN(session, read_dropped));
-    writer.dropped = session_number(session, 0, 0);
-    differences_select(&comparison->differences, table->number, kind);
-    while (differences_next(&comparison->differences, &difference)) {
+    TRY(TABLE_IO_RUN(io, read_dropped));
+    writer.dropped = table_io_number(io, 0, 0);
+    row_diff_select(&comparison->differences, table->number, kind);
+    while (row_diff_next(&comparison->differences, &difference)) {
         if (lacks_ids(&writer))
             TRY(reserve(&writer, (uint32_t)min_u64(2 * (all - done), RESERVED_IDS_MAX)));
         if (difference.old_tags != NULL)
@@ -176,11 +177,11 @@ static enum err write_kind(struct comparison *comparison, struct published_table
             writer.chunk_bytes < CHUNK_BYTES && !lacks_ids(&writer))
             continue;
         TRY(send_chunk(&writer));
-        TRY(session->on_step(session, writer.deletes ? "keys deleted" : "rows written", done, all));
+        TRY(io->on_step(io, writer.deletes ? "keys deleted" : "rows written", done, all));
     }
     if (done == 0)
         return ERR_NONE;
-    TRY(comparison_wait_for_relay(session, writer.ids[writer.used - 1]));
+    TRY(comparison_wait_for_relay(io, writer.ids[writer.used - 1]));
     return check_dropped(&writer);
 }
 
@@ -198,7 +199,7 @@ static enum err act_on(struct comparison *comparison, struct published_table *ta
     listener(comparison, table, step);
     if (step != REPAIR_STEP_WRITE) {
         table->is_selected = false;
-        return step == REPAIR_STEP_REFUSED ? fail_refused(comparison->session, plan) : ERR_NONE;
+        return step == REPAIR_STEP_REFUSED ? fail_refused(comparison->io, plan) : ERR_NONE;
     }
     if (plan->mode == REPAIR_ALL) {
         TRY(write_kind(comparison, table, DIFFERENCE_EXTRA));
@@ -207,10 +208,10 @@ static enum err act_on(struct comparison *comparison, struct published_table *ta
     return write_kind(comparison, table, DIFFERENCE_MISSING);
 }
 
-static void run_round(struct session *session, const struct table_list *tables, struct span prefix,
+static void run_round(struct table_io *io, const struct table_list *tables, struct span prefix,
                       repair_listener *listener)
 {
-    SCOPED(comparison) comparison = {.session = session, .tables = tables};
+    SCOPED(comparison) comparison = {.io = io, .tables = tables};
     span_to_string(comparison.prefix, sizeof comparison.prefix, prefix);
     comparison_run(&comparison);
     for (struct published_table *table = tables->at; table < tables->at + tables->count; table++)
@@ -219,7 +220,7 @@ static void run_round(struct session *session, const struct table_list *tables, 
 }
 
 /* The tables take turns, so that the slow last rounds of one do not delay the first of another. */
-void repair_run(struct session *session, const struct table_list *tables, repair_listener *listener)
+void repair_run(struct table_io *io, const struct table_list *tables, repair_listener *listener)
 {
     for (;;) {
         const struct published_table *next = NULL;
@@ -229,6 +230,6 @@ void repair_run(struct session *session, const struct table_list *tables, repair
                 next = &tables->at[i];
         if (next == NULL)
             return;
-        run_round(session, tables, table_list_prefix(next), listener);
+        run_round(io, tables, table_list_prefix(next), listener);
     }
 }

@@ -13,7 +13,6 @@ typedef void repair_listener(struct comparison *comparison, const struct publish
 
 /* Carries out the plans of the selected tables. Afterwards, each has a failure, or the counts of
  * its last comparison, whose verdict is stored in the database. */
-void repair_run(struct session *session, const struct table_list *tables,
-                repair_listener *listener);
+void repair_run(struct table_io *io, const struct table_list *tables, repair_listener *listener);
 
 #endif

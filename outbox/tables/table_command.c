@@ -65,7 +65,7 @@ static void print_line(FILE *file, const char *text)
     fflush(file);
 }
 
-static enum err show_step(struct session *session, const char *what, uint64_t done, uint64_t all)
+static enum err show_step(struct table_io *io, const char *what, uint64_t done, uint64_t all)
 {
     static struct progress progress;
     static const char *last_what;
@@ -74,7 +74,7 @@ static enum err show_step(struct session *session, const char *what, uint64_t do
         progress_wipe(&progress);
     last_what = what;
     last_done = done;
-    if (all != SESSION_WAITING) {
+    if (all != TABLE_IO_WAITING) {
         progress_show(&progress, done, all, what);
     } else if (clock_now_ms() >= wait_shown_ms + WAIT_SHOWN_MS) {
         print_line(stderr, what);
@@ -83,13 +83,13 @@ static enum err show_step(struct session *session, const char *what, uint64_t do
     return ERR_NONE;
 }
 
-static void print_kind(struct differences *differences, const struct published_table *table,
+static void print_kind(struct row_diff *differences, const struct published_table *table,
                        enum difference_kind kind)
 {
     struct difference difference;
     printf("  %s: %" PRIu64 "\n", kind_names[kind], table->plan.counts[kind]);
-    differences_select(differences, table->number, kind);
-    for (int i = 0; i < KEYS_SHOWN && differences_next(differences, &difference); i++) {
+    row_diff_select(differences, table->number, kind);
+    for (int i = 0; i < KEYS_SHOWN && row_diff_next(differences, &difference); i++) {
         printf("    ");
         print_line(stdout, difference.key);
     }
@@ -130,7 +130,9 @@ static bool is_named(const struct table_command *command, const struct published
 {
     const char *name = command->pattern;
     return name == NULL || strcmp(name, table->pattern) == 0 ||
-           strcmp(name, table->key_template) == 0 || strcmp(name, table->name) == 0;
+           strcmp(name, table->key_template) == 0 || strcmp(name, table->name) == 0 ||
+           (string_starts_with(name, "public.") &&
+            strcmp(name + strlen("public."), table->name) == 0);
 }
 
 static enum verdict conclude(const struct published_table *table)
@@ -144,13 +146,13 @@ static enum verdict conclude(const struct published_table *table)
 
 int table_command_run(const struct table_command *command, const struct outbox_options *options)
 {
-    SCOPED(session) session = {.options = options, .on_step = show_step};
+    SCOPED(table_io) io = {.options = options, .on_step = show_step};
     SCOPED(table_list) tables = {0};
     const char *subject = command->pattern != NULL ? command->pattern : "all tables";
     uint64_t verdict = VERDICT_EQUAL, count = 0;
     progress_log();
-    if (table_list_read(&tables, &session) != ERR_NONE)
-        return (int)print_failure(subject, session.failure.detail);
+    if (table_list_read(&tables, &io) != ERR_NONE)
+        return (int)print_failure(subject, io.failure.detail);
     for (uint32_t i = 0; i < tables.count; i++) {
         count += is_named(command, &tables.at[i]);
         tables.at[i].is_selected = is_named(command, &tables.at[i]) && *tables.at[i].broken == '\0';
@@ -160,7 +162,7 @@ int table_command_run(const struct table_command *command, const struct outbox_o
         return (int)print_failure(subject,
                                   "this database publishes no such table; check --postgres, "
                                   "and see the view changeagent.tables");
-    repair_run(&session, &tables, print_result);
+    repair_run(&io, &tables, print_result);
     for (uint32_t i = 0; i < tables.count; i++)
         if (is_named(command, &tables.at[i]))
             verdict = max_u64(verdict, conclude(&tables.at[i]));

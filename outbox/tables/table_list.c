@@ -39,35 +39,35 @@ static bool matches(struct span pattern, struct span key)
     return key.size == 0;
 }
 
-enum err table_list_read(struct table_list *list, struct session *session)
+enum err table_list_read(struct table_list *list, struct table_io *io)
 {
-    TRY(SESSION_RUN(session, find_missing_grants));
-    if (PQntuples(session->result) == 0)
+    TRY(TABLE_IO_RUN(io, find_missing_grants));
+    if (PQntuples(io->result) == 0)
         return ERR_NONE; /* the schema is missing, or is of an earlier release */
-    if (*session_text(session, 0, 0) != '\0')
-        return session_fail(session, ERR_DENIED, "the relay's role lacks GRANT EXECUTE",
-                            "the role needs GRANT EXECUTE ON FUNCTION %s; see docs/postgresql.md",
-                            session_text(session, 0, 0));
-    TRY(SESSION_RUN(session, read_tables));
-    list->count = (uint32_t)PQntuples(session->result);
+    if (*table_io_text(io, 0, 0) != '\0')
+        return table_io_fail(io, ERR_DENIED, "the relay's role lacks GRANT EXECUTE",
+                             "the role needs GRANT EXECUTE ON FUNCTION %s; see docs/postgresql.md",
+                             table_io_text(io, 0, 0));
+    TRY(TABLE_IO_RUN(io, read_tables));
+    list->count = (uint32_t)PQntuples(io->result);
     list->at = bytes_zeroed(list->count + 1, sizeof *list->at);
     for (int row = 0; row < (int)list->count; row++)
         list->at[row] = (struct published_table){
             .number = (uint32_t)row,
-            .pattern = session_text(session, row, PATTERN),
-            .key_template = session_text(session, row, KEY),
-            .fingerprint = session_text(session, row, FINGERPRINT),
-            .name = session_text(session, row, NAME),
-            .broken = session_text(session, row, BROKEN),
-            .is_unpublished = session_flag(session, row, GONE),
-            .backfills = session_flag(session, row, BACKFILLS),
-            .has_skipped = session_flag(session, row, SKIPPED),
-            .is_due = session_flag(session, row, DUE),
-            .stored_differences = session_number(session, row, COUNT),
-            .compared_age_s = session_number(session, row, AGE),
-            .compared_history = strtoull(session_text(session, row, HISTORY), NULL, 16)};
-    list->strings = session->result;
-    session->result = NULL;
+            .pattern = table_io_text(io, row, PATTERN),
+            .key_template = table_io_text(io, row, KEY),
+            .fingerprint = table_io_text(io, row, FINGERPRINT),
+            .name = table_io_text(io, row, NAME),
+            .broken = table_io_text(io, row, BROKEN),
+            .is_unpublished = table_io_flag(io, row, GONE),
+            .backfills = table_io_flag(io, row, BACKFILLS),
+            .has_skipped = table_io_flag(io, row, SKIPPED),
+            .is_due = table_io_flag(io, row, DUE),
+            .stored_differences = table_io_number(io, row, COUNT),
+            .compared_age_s = table_io_number(io, row, AGE),
+            .compared_history = strtoull(table_io_text(io, row, HISTORY), NULL, 16)};
+    list->strings = io->result;
+    io->result = NULL;
     return ERR_NONE;
 }
 

@@ -3,7 +3,7 @@
 #define OUTBOX_TABLES_TABLE_LIST_H
 
 #include "outbox/tables/repair_plan.h"
-#include "outbox/tables/session.h"
+#include "outbox/tables/table_io.h"
 
 enum { TABLE_PATTERN_MAX = 256 };
 
@@ -34,8 +34,9 @@ struct table_list {
     PGresult *strings;
 };
 
-/* Fills an empty list. Returns the errors of session_run; ERR_DENIED if any grant is missing. */
-MUST_USE enum err table_list_read(struct table_list *list, struct session *session);
+/* Fills an empty list. Returns the errors of table_io_run; ERR_DENIED if any grant is missing.
+ */
+MUST_USE enum err table_list_read(struct table_list *list, struct table_io *io);
 void table_list_close(struct table_list *list);
 
 /* Returns the table that owns the key, or NULL. An unpublished table owns only what no other does.

@@ -65,7 +65,7 @@ static void report(struct table_monitor *monitor, const struct table_list *table
 /* Reads the tables again, with the failures that the monitor remembers of them. */
 static enum err read_tables(struct table_monitor *monitor, struct table_list *tables)
 {
-    TRY(table_list_read(tables, &monitor->session));
+    TRY(table_list_read(tables, &monitor->io));
     for (uint32_t i = 0; i < monitor->tables.count; i++) {
         const struct published_table *known = &monitor->tables.at[i];
         for (uint32_t k = 0; known->failures > 0 && k < tables->count; k++) {
@@ -85,26 +85,26 @@ static enum err read_tables(struct table_monitor *monitor, struct table_list *ta
 /* Behind a pool all relays are active, so a lease keeps them from doing the same work. */
 static enum err check_turn(struct table_monitor *monitor)
 {
-    struct session *session = &monitor->session;
+    struct table_io *io = &monitor->io;
     bool has_turn = monitor->is_active;
     if (has_turn && monitor->is_pooled) {
-        TRY(SESSION_RUN(session, renew_lease, DECIMAL(monitor->id)));
-        has_turn = session_flag(session, 0, 0);
+        TRY(TABLE_IO_RUN(io, renew_lease, DECIMAL(monitor->id)));
+        has_turn = table_io_flag(io, 0, 0);
     }
     if (!has_turn)
-        return session_fail(session, ERR_LOCKED, "it was interrupted", "another relay is active");
+        return table_io_fail(io, ERR_LOCKED, "it was interrupted", "another relay is active");
     monitor->refresh_ms = clock_now_ms() + REFRESH_MS;
     return ERR_NONE;
 }
 
 /* Waiting counts as rest. */
-static enum err on_step(struct session *session, const char *what, uint64_t done, uint64_t all)
+static enum err on_step(struct table_io *io, const char *what, uint64_t done, uint64_t all)
 {
-    struct table_monitor *monitor = (struct table_monitor *)session;
+    struct table_monitor *monitor = (struct table_monitor *)io;
     SCOPED(table_list) tables = {0};
-    uint64_t rest_ms = sub_or_zero(clock_now_ms() - monitor->rested_ms, 2 * session->paused_ms);
-    session_pause(session, min_u64(rest_ms, REFRESH_MS));
-    session->paused_ms = 0;
+    uint64_t rest_ms = sub_or_zero(clock_now_ms() - monitor->rested_ms, 2 * io->paused_ms);
+    table_io_pause(io, min_u64(rest_ms, REFRESH_MS));
+    io->paused_ms = 0;
     monitor->rested_ms = clock_now_ms();
     if (clock_now_ms() < monitor->refresh_ms)
         return ERR_NONE;
@@ -138,12 +138,12 @@ static bool select_tables(struct table_monitor *monitor)
 {
     struct cursor head;
     bool has_work = false;
-    if (monitor->tables.count == 0 || session_read_head(&monitor->session, &head) != ERR_NONE)
+    if (monitor->tables.count == 0 || table_io_read_head(&monitor->io, &head) != ERR_NONE)
         head.history = 0;
     for (uint32_t i = 0; i < monitor->tables.count; i++) {
         struct published_table *table = &monitor->tables.at[i];
         bool is_needed =
-            needs_comparison(table, head.history, monitor->session.options->compare_every_s);
+            needs_comparison(table, head.history, monitor->io.options->compare_every_s);
         table->failures = is_needed ? table->failures : 0;
         table->is_selected = is_needed && clock_now_ms() >= table->retry_ms;
         table->plan.mode = table->backfills ? REPAIR_MISSING : REPAIR_NOTHING;
@@ -156,8 +156,8 @@ static bool select_tables(struct table_monitor *monitor)
 static void compare_selected(struct table_monitor *monitor)
 {
     uint64_t began_ms = monitor->rested_ms = clock_now_ms();
-    monitor->session.paused_ms = 0;
-    repair_run(&monitor->session, &monitor->tables, log_result);
+    monitor->io.paused_ms = 0;
+    repair_run(&monitor->io, &monitor->tables, log_result);
     for (uint32_t i = 0; i < monitor->tables.count; i++) {
         struct published_table *table = &monitor->tables.at[i];
         if (!table->has_failed)
@@ -175,7 +175,7 @@ static void compare_selected(struct table_monitor *monitor)
 
 static void report_unreadable(struct table_monitor *monitor)
 {
-    const struct table_failure *failure = &monitor->session.failure;
+    const struct table_failure *failure = &monitor->io.failure;
     char text[CONSUMER_FAILURE_MAX];
     if (++monitor->failures == FAILURES_TO_REPORT)
         log_warn("table_not_compared", kv_text("detail", failure->detail));
@@ -199,16 +199,16 @@ static void look_at_tables(struct table_monitor *monitor)
     if (select_tables(monitor) && check_turn(monitor) == ERR_NONE)
         compare_selected(monitor);
     else /* a large catalog is read less often */
-        session_pause(&monitor->session, min_u64(50 * cost_ms, REFRESH_MS));
+        table_io_pause(&monitor->io, min_u64(50 * cost_ms, REFRESH_MS));
 }
 
 static int run(void *owner)
 {
-    for (struct table_monitor *monitor = owner;; session_pause(&monitor->session, POLL_MS)) {
+    for (struct table_monitor *monitor = owner;; table_io_pause(&monitor->io, POLL_MS)) {
         if (monitor->is_active)
             look_at_tables(monitor);
         else
-            session_close(&monitor->session);
+            table_io_close(&monitor->io);
     }
     return 0;
 }
@@ -217,7 +217,7 @@ enum err table_monitor_start(struct table_monitor *monitor, const struct outbox_
 {
     if (monitor->worker.started)
         return ERR_NONE;
-    monitor->session = (struct session){.options = options, .on_step = on_step};
+    monitor->io = (struct table_io){.options = options, .on_step = on_step};
     monitor->id = random_u64();
     return worker_start(&monitor->worker, "tables", run, monitor);
 }

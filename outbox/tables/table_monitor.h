@@ -13,7 +13,7 @@
 #include <stdatomic.h>
 
 struct table_monitor {
-    struct session session; /* the first member, so that its callback finds the monitor */
+    struct table_io io; /* the first member, so that its callback finds the monitor */
     struct table_list tables;
     uint64_t id, rested_ms, refresh_ms;
     uint32_t failures; /* how often in a row the list of tables could not be read */

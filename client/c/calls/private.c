@@ -29,10 +29,13 @@ void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64
     put->retry_after_ms = retry_after_ms;
 }
 
-enum err put_last_refusal(struct ca *ca, uint64_t number)
+bool put_is_held_up(struct ca *ca, uint64_t number, struct ca_error *reason)
 {
     const struct client_request *put = requests_find(ca, number);
-    return put != NULL && put->attempt.has_error ? put->attempt.error : ERR_NONE;
+    if (put == NULL || (put->attempt.error != ERR_QUOTA && put->attempt.error != ERR_VALIDATOR))
+        return false;
+    client_set_error(reason, CA_REFUSED, put->attempt.error, NULL);
+    return true;
 }
 
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us)

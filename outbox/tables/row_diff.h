@@ -1,14 +1,14 @@
-/* differences.h - finds the keys that differ between the log and tables, in temporary SQLite files.
+/* row_diff.h - finds the keys that differ between the log and tables, in temporary SQLite files.
  *
  * Both sides are only appended, and then sorted once, so the memory does not grow with the tables.
  * After a failure, `error` is set and the results mean nothing. */
-#ifndef OUTBOX_TABLES_DIFFERENCES_H
-#define OUTBOX_TABLES_DIFFERENCES_H
+#ifndef OUTBOX_TABLES_ROW_DIFF_H
+#define OUTBOX_TABLES_ROW_DIFF_H
 
 #include "common/bytes.h"
 #include "outbox/tables/repair_plan.h"
 
-struct differences {
+struct row_diff {
     struct sqlite3 *file;
     struct sqlite3_stmt *insert, *select;
     const char *error;
@@ -35,15 +35,15 @@ struct difference {
     uint64_t size;
 };
 
-void differences_open(struct differences *differences);
-void differences_close(struct differences *differences);
-void differences_add(struct differences *differences, const struct sighting *sighting);
+void row_diff_open(struct row_diff *differences);
+void row_diff_close(struct row_diff *differences);
+void row_diff_add(struct row_diff *differences, const struct sighting *sighting);
 
 /* Call this once, after the last sighting. */
-void differences_find(struct differences *differences);
+void row_diff_find(struct row_diff *differences);
 
 /* Selects those of a table and a kind, in the order of the primary key. */
-void differences_select(struct differences *differences, uint32_t table, enum difference_kind kind);
-bool differences_next(struct differences *differences, struct difference *difference);
+void row_diff_select(struct row_diff *differences, uint32_t table, enum difference_kind kind);
+bool row_diff_next(struct row_diff *differences, struct difference *difference);
 
 #endif

@@ -1,4 +1,4 @@
-#include "outbox/tables/differences.h"
+#include "outbox/tables/row_diff.h"
 
 #include <sqlite3.h>
 
@@ -23,7 +23,7 @@ static const char find[] =
     "HAVING max(source) < 2 AND (log_tags IS NOT tag OR min(digest) <> max(digest))) "
     "ORDER BY 1, 2, 3";
 
-static int check(struct differences *differences, int code)
+static int check(struct row_diff *differences, int code)
 {
     if (code != SQLITE_OK && code != SQLITE_ROW && code != SQLITE_DONE &&
         differences->error == NULL)
@@ -37,7 +37,7 @@ static void bind_text(sqlite3_stmt *statement, int number, struct span text)
                       (int)text.size, SQLITE_STATIC);
 }
 
-void differences_open(struct differences *differences)
+void row_diff_open(struct row_diff *differences)
 {
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
     check(differences, sqlite3_open_v2("", &differences->file, flags, NULL));
@@ -47,15 +47,15 @@ void differences_open(struct differences *differences)
     check(differences, sqlite3_prepare_v2(file, select_kind, -1, &differences->select, NULL));
 }
 
-void differences_close(struct differences *differences)
+void row_diff_close(struct row_diff *differences)
 {
     sqlite3_finalize(differences->insert);
     sqlite3_finalize(differences->select);
     sqlite3_close(differences->file);
-    *differences = (struct differences){0};
+    *differences = (struct row_diff){0};
 }
 
-void differences_add(struct differences *differences, const struct sighting *sighting)
+void row_diff_add(struct row_diff *differences, const struct sighting *sighting)
 {
     sqlite3_stmt *statement = differences->insert;
     if (differences->error != NULL)
@@ -70,20 +70,20 @@ void differences_add(struct differences *differences, const struct sighting *sig
     sqlite3_reset(statement);
 }
 
-void differences_find(struct differences *differences)
+void row_diff_find(struct row_diff *differences)
 {
     if (differences->error == NULL)
         check(differences, sqlite3_exec(differences->file, find, NULL, NULL, NULL));
 }
 
-void differences_select(struct differences *differences, uint32_t table, enum difference_kind kind)
+void row_diff_select(struct row_diff *differences, uint32_t table, enum difference_kind kind)
 {
     sqlite3_reset(differences->select);
     sqlite3_bind_int64(differences->select, 1, table);
     sqlite3_bind_int(differences->select, 2, (int)kind);
 }
 
-bool differences_next(struct differences *differences, struct difference *difference)
+bool row_diff_next(struct row_diff *differences, struct difference *difference)
 {
     sqlite3_stmt *statement = differences->select;
     if (differences->error != NULL || check(differences, sqlite3_step(statement)) != SQLITE_ROW)
