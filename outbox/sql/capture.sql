@@ -24,10 +24,19 @@ BEGIN
     RETURN rel;
 END $$;
 
+-- Returns true if this version of a row is only locked. Unlike a search, this cannot make serializable
+-- transactions conflict.
+CREATE OR REPLACE FUNCTION changeagent.is_current(rel regclass, version tid, OUT result boolean)
+    LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    EXECUTE format('SELECT true FROM %s WHERE ctid = $1 AND tableoid = $2', changeagent.readable(rel))
+    INTO result USING version, rel;
+END $$;
+
 -- Returns the item of the row that has the primary key of `source`, which this transaction has written
 -- or deleted. age() leaves out a row that only an old snapshot still shows.
 CREATE OR REPLACE FUNCTION changeagent.read_again(rel regclass, source anyelement, primary_key text[],
-        columns text[], OUT item jsonb) LANGUAGE plpgsql AS $$
+        columns text[], OUT item jsonb) LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     EXECUTE format('SELECT changeagent.render(t.*, $2) FROM %s AS t WHERE (%s) = (%s) AND age(t.xmin) <= 0',
                    changeagent.readable(rel), changeagent.list('t.%I', primary_key),
@@ -51,7 +60,7 @@ END $$;
 -- One function serves all tables, and names no column in a cached plan. It is configured by arguments,
 -- because a transaction with an old snapshot would not see a new row of changeagent.published:
 --   0 the pattern, 1 and 2 the formats of the key and the tag, 3 the columns that these name,
---   4 the published columns, 5 the primary key.
+--   4 the published columns, 5 the primary key, 6 the name that the table had.
 CREATE OR REPLACE FUNCTION changeagent.capture() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
     named text[] := TG_ARGV[3];
@@ -64,9 +73,20 @@ DECLARE
     changes text[];  -- each is a key, a tag, and the data or null
     change text[];
     problem text;
+    may_insert boolean;
 BEGIN
     -- For a row, this block writes nothing, so it needs no transaction id of its own.
     BEGIN
+        may_insert := has_table_privilege('changeagent.outbox'::regclass, 'INSERT')
+            AND has_table_privilege('changeagent.skipped'::regclass, 'INSERT');
+        -- A copy from a dump has the trigger too.
+        IF to_regclass(TG_ARGV[6]) <> coalesce(pg_partition_root(TG_RELID), TG_RELID) THEN
+            PERFORM FROM pg_trigger WHERE tgrelid = to_regclass(TG_ARGV[6]) AND tgname = TG_NAME
+                AND tgrelid NOT IN (SELECT pg_partition_ancestors(TG_RELID));
+            IF FOUND THEN
+                RETURN NULL;
+            END IF;
+        END IF;
         PERFORM FROM pg_class WHERE oid = TG_RELID AND NOT pg_has_role(relowner, current_user, 'MEMBER');
         IF FOUND THEN
             RAISE 'the table has another owner, whose casts must not run as %', current_user;
@@ -98,7 +118,7 @@ BEGIN
         END IF;
         IF new_address IS NOT NULL THEN
             address := new_address;
-            IF new.xmax <> 0 THEN
+            IF new.xmax <> 0 AND changeagent.is_current(TG_RELID, new.ctid) IS NOT TRUE THEN
                 item := changeagent.read_again(TG_RELID, new, TG_ARGV[5]::text[], columns);
                 address := changeagent.address_of(item, TG_ARGV[1], TG_ARGV[2], named);
                 IF address IS DISTINCT FROM new_address THEN
@@ -114,10 +134,15 @@ BEGIN
         END IF;
     EXCEPTION
         WHEN transaction_rollback THEN RAISE;
-        WHEN OTHERS THEN problem := SQLERRM;
+        WHEN OTHERS THEN
+            problem := SQLERRM;
+            changes := CASE WHEN old_address <> coalesce(new_address, '{}') THEN ARRAY[old_address || NULL::text] END;
     END;
 
-    IF changes IS NOT NULL THEN
+    IF may_insert IS NOT TRUE THEN
+        RAISE WARNING 'this write is not published as %; see the view changeagent.tables', TG_ARGV[0];
+        RETURN NULL;
+    ELSIF changes IS NOT NULL THEN
         FOREACH change SLICE 1 IN ARRAY changes LOOP
             IF changeagent.fits(change[1], change[2], change[3]) THEN
                 INSERT INTO changeagent.outbox (key, tags, delete, ctype, data)

@@ -5,6 +5,7 @@
 CREATE TABLE IF NOT EXISTS changeagent.published (
     pattern     text PRIMARY KEY,
     trigger     name NOT NULL,
+    table_name  text NOT NULL,                  -- with its schema, at the time of publish
     key         text NOT NULL,                  -- the templates
     tag         text NOT NULL,
     primary_key text[] NOT NULL,
@@ -67,7 +68,10 @@ BEGIN
         WHEN relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = rel)
             THEN 'other tables inherit from it; publish each of those, or use declarative partitioning'
         WHEN NOT pg_has_role(relowner, proowner, 'MEMBER') OR NOT has_table_privilege(proowner, rel, 'SELECT')
-            THEN format('its owner does not own the functions that read it; as a superuser, run '
+                OR NOT has_schema_privilege(proowner, pronamespace, 'USAGE')
+                OR NOT has_table_privilege(proowner, 'changeagent.outbox', 'INSERT')
+                OR NOT has_table_privilege(proowner, 'changeagent.skipped', 'INSERT')
+            THEN format('its owner must own our functions, and be able to write our tables; as a superuser, run '
                         'SELECT changeagent.set_owner(%L)', relowner::regrole)
         WHEN relrowsecurity AND NOT (rolsuper OR rolbypassrls)
                 AND (relforcerowsecurity OR NOT pg_has_role(proowner, relowner, 'USAGE'))
@@ -78,14 +82,18 @@ BEGIN
 END $$;
 
 -- `server` changes with a restart, restore or failover of the database. The fingerprint also changes with
--- what in the catalog can change rows without the trigger: a rewrite, a partition, a column, or a trigger
--- that was disabled for a while. It only says that a comparison is due.
+-- what in the catalog can change rows without the trigger: a rewrite, a partition, a column, the label of
+-- an enum, or a trigger or grant that was missing for a while. It only says that a comparison is due.
 CREATE OR REPLACE VIEW changeagent.tables AS
-SELECT pattern, rel, key, tag, columns, examined.primary_key, backfills,
+SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfills,
     CASE WHEN columns IS NULL THEN NULL
          WHEN rel IS NULL THEN 'the table or its trigger was dropped; call changeagent.publish or unpublish'
+         WHEN count > 2 THEN 'a copy of the table has its triggers; drop the copy, or call changeagent.publish again'
+         WHEN rel <> (SELECT c.oid FROM parse_ident(table_name) AS name, pg_class AS c, pg_namespace AS n
+                      WHERE (nspname, relname, relnamespace) = (name[1], name[2], n.oid) AND relkind IN ('r', 'p'))
+             THEN 'another table has taken its name; call changeagent.publish for the right one'
          WHEN obstacle IS NOT NULL THEN obstacle
-         WHEN NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
+         WHEN count < 2 OR NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
          WHEN present < cardinality(columns)
              THEN 'a published column was renamed or dropped; call changeagent.publish with the new columns'
          WHEN NOT examined.primary_key <@ p.primary_key
@@ -95,21 +103,23 @@ SELECT pattern, rel, key, tag, columns, examined.primary_key, backfills,
 FROM changeagent.published AS p
 LEFT JOIN (SELECT replace(tgname, '_truncate', '') AS trigger,
                (min(tgrelid) FILTER (WHERE tgparentid = 0))::regclass AS rel,
-               bool_and(tgenabled IN ('A', 'O')) AND count(*) FILTER (WHERE tgparentid = 0) = 2 AS is_enabled,
+               bool_and(tgenabled IN ('A', 'O')) AS is_enabled, count(*) FILTER (WHERE tgparentid = 0),
                string_agg(concat_ws('.', t.oid, t.xmin, pg_relation_filenode(tgrelid)), ' ' ORDER BY t.oid) AS files
            FROM pg_trigger AS t WHERE tgfoid = (SELECT to_regproc('changeagent.capture')) GROUP BY 1) AS triggers
     ON triggers.trigger = p.trigger,
 changeagent.examine(rel) AS examined,
-LATERAL (SELECT count(*) AS present, string_agg(a.xmin::text, ' ' ORDER BY attnum) AS versions
+LATERAL (SELECT count(*) AS present, string_agg(concat(a.xmin, ARRAY(
+             SELECT enumlabel FROM pg_enum WHERE enumtypid = atttypid ORDER BY 1)), ' ' ORDER BY attnum) AS versions
          FROM pg_attribute AS a WHERE attrelid = rel AND attname = ANY (columns)) AS attributes,
 LATERAL (SELECT (max(seen_at) > coalesce(compared_at, '-infinity')) IS TRUE AS skipped
          FROM changeagent.skipped AS s WHERE s.pattern = p.pattern) AS writes,
 concat_ws('.', (1000000 * extract(epoch FROM pg_postmaster_start_time()))::bigint,
           pg_relation_filenode(to_regclass('changeagent.outbox'))) AS server,
-hashtextextended(concat_ws(' ', server, files, versions, examined.primary_key), 0) AS hash,
+hashtextextended(concat_ws(' ', server, files, versions, examined.primary_key,
+                           (SELECT xmin FROM pg_class WHERE oid = to_regclass('changeagent.outbox'))), 0) AS hash,
 to_hex(hash) AS fingerprint;
 
--- Fails unless the trigger can insert into our tables, because the application's writes would fail too.
+-- Fails if a policy keeps the trigger from inserting into our tables, as the application's writes would.
 CREATE OR REPLACE FUNCTION changeagent.check_inserts() RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO changeagent.skipped (id, pattern, reason) OVERRIDING SYSTEM VALUE VALUES (-1, '', '');
@@ -119,8 +129,7 @@ EXCEPTION
     WHEN SQLSTATE 'CA000' THEN
     WHEN insufficient_privilege THEN
         RAISE insufficient_privilege USING MESSAGE = format('%I cannot publish: %s', current_user, SQLERRM),
-            HINT = format('As a superuser, run SELECT changeagent.set_owner(%L). If the table has row-level '
-                          'security, give the role a policy.', quote_ident(current_user));
+            HINT = 'Give the role BYPASSRLS, or a policy with USING (true) on each table of the schema changeagent.';
 END $$;
 
 CREATE OR REPLACE FUNCTION changeagent.check_templates(rel regclass, key text, tag text, columns text[])
@@ -141,7 +150,7 @@ BEGIN
     END IF;
     FOR other IN SELECT t.pattern, t.rel FROM changeagent.tables AS t, changeagent.pattern_of($2) AS wanted
             WHERE t.columns IS NOT NULL AND changeagent.overlap(t.pattern, wanted)
-                AND (t.pattern <> wanted OR t.rel <> $1) LOOP
+                AND (t.pattern <> wanted OR (t.rel <> $1 AND t.table_name <> $1::text)) LOOP
         RAISE 'these keys can collide with %, which belongs to %', other.pattern, coalesce(other.rel::text, 'no table')
             USING HINT = format('Use another word in the template, or call changeagent.unpublish(%L).', other.pattern);
     END LOOP;
@@ -180,37 +189,53 @@ DECLARE
     pattern text := changeagent.pattern_of(key);
     trigger name := 'changeagent_' || left(encode(sha256(convert_to(pattern, 'UTF8')), 'hex'), 12);
     last_columns text := '(/[{][^/]+[}])+$';
+    default_tag text := regexp_replace(key, last_columns, '');
+    own_tag text;
     examined record := changeagent.examine(rel);
     earlier record;
     named text[];
     summary text;
+    for_replicas text;
 BEGIN
     IF examined.obstacle IS NOT NULL THEN
         RAISE '% cannot be published: %', rel, examined.obstacle;
     END IF;
     PERFORM pg_advisory_xact_lock(1667785063, 3);
     SELECT * INTO earlier FROM changeagent.tables AS t WHERE t.pattern = pattern;
-    IF tag IS NULL AND earlier.columns IS NOT NULL THEN
-        tag := nullif(earlier.tag, regexp_replace(earlier.key, last_columns, ''));
+    IF earlier.columns IS NOT NULL THEN
+        own_tag := nullif(earlier.tag, regexp_replace(earlier.key, last_columns, ''));
     END IF;
-    tag := coalesce(tag, regexp_replace(key, last_columns, ''));
+    tag := coalesce(tag, own_tag, default_tag);
     named := changeagent.named_in(key, tag);
     columns := ARRAY(SELECT DISTINCT unnest(named || coalesce(columns, earlier.columns, changeagent.columns_of(rel)))
                      COLLATE "C" ORDER BY 1);
     PERFORM changeagent.check_templates(rel, key, tag, columns), changeagent.check_inserts();
-    summary := format('%s has the tag %s and the columns %s', pattern, tag, array_to_string(columns, ', '));
+    summary := format('%s has the tag %s and the columns %s', pattern, tag, array_to_string(columns, ', '))
+        || concat((SELECT '; the table is also published as ' || string_agg(t.pattern, ' and ')
+                   FROM changeagent.tables AS t WHERE t.rel = rel AND t.pattern <> pattern));
     IF (earlier.key, earlier.tag, earlier.columns) = (key, tag, columns) AND earlier.broken IS NULL THEN
         RETURN summary || '; nothing has changed';
     END IF;
+    -- A row that is written before the repair would never be deleted under its old tag.
+    IF earlier.columns IS NOT NULL AND tag <> earlier.tag
+            AND changeagent.named_in(earlier.tag) <@ changeagent.columns_of(rel)
+            AND (own_tag IS NOT NULL OR tag <> default_tag) THEN
+        RAISE 'the tag of % cannot change, because readers of % would keep old rows', pattern, earlier.tag USING HINT =
+            'Use another word in the key. Or call changeagent.unpublish, delete the keys with --repair, and publish.';
+    END IF;
 
+    SELECT string_agg(format('ALTER TABLE %s ENABLE ALWAYS TRIGGER %I;', rel, tgname), '') INTO for_replicas
+    FROM pg_trigger WHERE tgrelid = rel AND starts_with(tgname, trigger) AND tgenabled = 'A';
     PERFORM changeagent.drop_triggers(trigger);
     EXECUTE format('CREATE TRIGGER %1$s AFTER INSERT OR UPDATE OR DELETE ON %2$s FOR EACH ROW EXECUTE FUNCTION %3$s;'
                    'CREATE TRIGGER %1$s_truncate BEFORE TRUNCATE ON %2$s EXECUTE FUNCTION %3$s', trigger, rel,
-                   format('changeagent.capture(%L, %L, %L, %L, %L, %L)', pattern, changeagent.format_of(key, named),
-                          changeagent.format_of(tag, named), named, columns, examined.primary_key));
+                   format('changeagent.capture(%L, %L, %L, %L, %L, %L, %L)', pattern, changeagent.format_of(key, named),
+                          changeagent.format_of(tag, named), named, columns, examined.primary_key, rel))
+        || concat(';', for_replicas);
+    PERFORM changeagent.fix_currency() WHERE NOT EXISTS (TABLE changeagent.published);
     DELETE FROM changeagent.published AS p WHERE p.pattern = pattern;
     INSERT INTO changeagent.published
-    VALUES (pattern, trigger, key, tag, examined.primary_key, columns, coalesce(earlier.backfills, true));
+    VALUES (pattern, trigger, rel, key, tag, examined.primary_key, columns, coalesce(earlier.backfills, true));
     RETURN summary || CASE WHEN earlier.pattern IS NULL THEN '; the relay adds the existing rows'
                            ELSE '; the existing rows need changeagent-outbox --repair' END;
 END $$;
@@ -223,7 +248,9 @@ BEGIN
     PERFORM pg_advisory_xact_lock(1667785063, 3);
     SELECT array_agg(pattern) INTO patterns FROM changeagent.tables
     WHERE CASE WHEN strpos(what, '/') > 0 THEN pattern = changeagent.pattern_of(what) ELSE rel = to_regclass(what) END;
-    IF patterns IS NULL THEN
+    IF patterns IS NULL AND strpos(what, '/') = 0 AND to_regclass(what) IS NOT NULL THEN
+        RETURN what || ' is not published';
+    ELSIF patterns IS NULL THEN
         RAISE '% is not published', what USING HINT = 'The view changeagent.tables lists the tables and patterns.';
     END IF;
     PERFORM changeagent.drop_triggers(trigger) FROM changeagent.published WHERE pattern = ANY (patterns);

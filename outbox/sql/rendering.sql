@@ -62,10 +62,10 @@ $$;
 -- The inverse of part_of. `value` must be null, and gives the type. It stays null if `part` is not valid.
 CREATE OR REPLACE FUNCTION changeagent.value_of(part text, INOUT value anyelement) LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    IF strpos(part, '%') > 0 THEN
+    IF strpos(part COLLATE "C", '%') > 0 THEN
         SELECT convert_from(coalesce(string_agg(
             coalesce(decode(piece[1], 'hex'), convert_to(piece[2], 'UTF8')), '' ORDER BY n), ''), 'UTF8')
-        INTO part FROM regexp_matches(part, '%(..)|([^%]+)', 'g') WITH ORDINALITY AS pieces (piece, n);
+        INTO part FROM regexp_matches(part COLLATE "C", '%(..)|([^%]+)', 'g') WITH ORDINALITY AS pieces (piece, n);
     END IF;
     value := part;
 EXCEPTION WHEN data_exception OR integrity_constraint_violation THEN

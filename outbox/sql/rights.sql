@@ -29,6 +29,14 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Only the locale says what a value of type money means. It is fixed only once a table is published,
+-- because a dump can then be restored only where that locale exists.
+CREATE OR REPLACE FUNCTION changeagent.fix_currency() RETURNS void LANGUAGE sql AS $$
+    ALTER FUNCTION changeagent.capture SET lc_monetary FROM CURRENT;
+    ALTER FUNCTION changeagent.digests SET lc_monetary FROM CURRENT;
+    ALTER FUNCTION changeagent.resend SET lc_monetary FROM CURRENT;
+$$;
+
 -- A row must give the same bytes in every session, so the settings that change JSON are fixed.
 DO $$
 DECLARE
@@ -37,12 +45,13 @@ BEGIN
     FOREACH name IN ARRAY changeagent.owner_functions() LOOP
         EXECUTE format('ALTER FUNCTION changeagent.%I SECURITY DEFINER SET search_path = pg_catalog, pg_temp '
                        'SET row_security = on SET timezone = UTC SET datestyle = ISO SET intervalstyle = iso_8601 '
-                       'SET extra_float_digits = 1 SET bytea_output = hex SET lc_monetary FROM CURRENT;'
+                       'SET extra_float_digits = 1 SET bytea_output = hex;'
                        'REVOKE ALL ON FUNCTION changeagent.%1$I FROM PUBLIC', name);
     END LOOP;
+    PERFORM changeagent.fix_currency() WHERE EXISTS (TABLE changeagent.published);
     EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', changeagent.list('changeagent.%I',
         '{list,render,encoded,part_of,value_of,address_of,address_sql,fits,readable,read_again,delete_keys,'
         'pattern_of,named_in,format_of,overlap,examine,check_templates,columns_of,drop_triggers,publish,unpublish,'
-        'open_table,rows_sql,lookup_sql}'));
+        'open_table,rows_sql,lookup_sql,is_current,fix_currency}'));
 END $$;
 COMMIT;

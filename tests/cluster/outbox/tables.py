@@ -1,9 +1,11 @@
 """changeagent.publish, and what its trigger does with unusual tables, values and migrations."""
 import pytest
 from kit.changes import changes_of
+from kit.commands import execute
 from kit.harness import check
 from kit.nodes import one_node, wait_level
-from kit.outbox import HANDWRITTEN, RELAY, Postgres, Relay, Session, recipe, relay_of_1_2, schema_of, wait_finding
+from kit.outbox import (HANDWRITTEN, PROGRAMS, RELAY, Postgres, Relay, Session, recipe, relay_of_1_2, schema_of,
+                        wait_finding)
 from kit.tables import CANNOT_TELL, DIFFERENT, PRICE, PUBLISH, Shop, check_prices, encoded, replay
 
 TABLES = """CREATE EXTENSION citext; CREATE TABLE plain (id int PRIMARY KEY, a int); CREATE TABLE keyless (id int);
@@ -19,7 +21,9 @@ MISTAKES = {
     "'price', 'shop/{tenant}/price/{id}', '{euro}'": "choose from", "'keyless', 'a/{id}'": "add one",
     "'deferred', 'a/{id}'": "replace it", "'arrays', 'a/{id}'": "use types", "'folded', 'a/{id}'": "use types",
     "'seen', 'a/{id}'": "holds the data", "'changeagent.outbox', 'a/{id}'": "holds the data",
-    "'parent', 'a/{id}'": "publish each", "'forced', 'a/{id}'": "NO FORCE"}
+    "'parent', 'a/{id}'": "publish each", "'forced', 'a/{id}'": "NO FORCE",
+    "'price', 'shop/{tenant}/price/{id}', tag => 'other'": "unpublish"}
+BROKEN = "SELECT broken FROM changeagent.tables"
 CATALOG = "SELECT xmin, * FROM changeagent.published; SELECT oid FROM pg_trigger ORDER BY 1; TABLE changeagent.outbox"
 
 
@@ -47,7 +51,7 @@ def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sa
         check_prices(shop, node)
         shop.sql("ALTER TABLE price OWNER TO other; UPDATE price SET eur = 8")
         check("another owner" in shop.sql("TABLE changeagent.skipped"), "its casts would run as app")
-        check("set_owner('other')" in shop.sql("SELECT broken FROM changeagent.tables"), "")
+        check("set_owner('other')" in shop.sql(BROKEN), "")
 
 
 def test_no_migration_makes_a_write_fail(sandbox):
@@ -131,3 +135,55 @@ def test_publish_replaces_the_handwritten_trigger_without_a_change(sandbox):
         shop.wait_backfilled()
         shop.run([node], "--compare")
         check(len(changes_of(node)) == 5, "rows were sent again")
+
+
+def test_a_copy_of_the_table_publishes_nothing_and_a_swap_is_reported(sandbox):
+    with Shop() as shop:
+        shop.own(PRICE % 3 + PUBLISH + "CREATE SCHEMA copy")
+        shop.sql(execute(PROGRAMS + "pg_dump", "-t", "price", shop.place()).stdout.replace(" public.", " copy."))
+        shop.own("UPDATE copy.price SET eur = 0; TRUNCATE copy.price")
+        check(shop.waiting() == 0 and "a copy" in shop.sql(BROKEN), "the copy is published")
+        shop.own(PUBLISH + "ALTER TABLE price RENAME TO old; DELETE FROM old")
+        check(shop.waiting() == 3 and shop.sql(BROKEN) == "", "a rename has broken it")
+        check("taken its name" in shop.own(PRICE % 1 + BROKEN), "")
+        shop.own(PUBLISH)
+        check(shop.sql("SELECT rel, broken FROM changeagent.tables") == "price|", "")
+        check("also published as shop/*/price/*" in shop.own(PUBLISH.replace("shop/", "new/")), "")
+        shop.own("SELECT changeagent.unpublish('price');" * 2)
+
+
+def test_lost_rights_break_the_table_but_no_write(sandbox):
+    with Postgres() as shop:
+        shop.sql("CREATE ROLE app; CREATE ROLE heir;" + PRICE % 3 + "ALTER TABLE price OWNER TO app;"
+                 "SELECT changeagent.set_owner('app');" + PUBLISH + "REASSIGN OWNED BY app TO heir;"
+                 "UPDATE price SET eur = 0")
+        shop.sql(shop.sql(BROKEN).split(" run ")[1])
+        shop.sql("ALTER TABLE price ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; DELETE FROM price")
+        check(shop.waiting() == 3, "deletions are lost")
+
+
+def test_serializable_upserts_of_different_rows_do_not_conflict(sandbox):
+    with Shop() as shop:
+        shop.own(PRICE % 9 + PUBLISH)
+        sessions = [Session(sandbox, shop.place()) for _ in range(2)]
+        for statement in ("BEGIN ISOLATION LEVEL SERIALIZABLE",
+                          "INSERT INTO price VALUES ({}) ON CONFLICT (id) DO UPDATE SET eur = 0",
+                          "INSERT INTO price VALUES (1{}, 't')", "COMMIT"):
+            for number, session in enumerate(sessions, 1):
+                session.sql(statement.format(number))
+        check(shop.waiting() == 4, "%d rows" % shop.waiting())
+
+
+def test_a_collation_an_enum_and_a_trigger_for_replicas(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own(r"""CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+            CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE t (id text COLLATE folded PRIMARY KEY, mood mood);
+            INSERT INTO t VALUES ('A b', 'ok'); SELECT changeagent.publish('t', 't/{id}', '{id}');
+            SELECT 'ALTER TABLE t ENABLE ALWAYS TRIGGER ' || trigger FROM changeagent.published \gexec
+            SELECT changeagent.publish('t', 't/{id}', '{mood}')""")
+        shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        shop.sql("SET session_replication_role = replica; UPDATE t SET id = 'a b'")
+        shop.run([node], "--compare", "public.t")
+        check(shop.sql("ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'; SELECT due FROM changeagent.tables") == "t", "")

@@ -21,7 +21,7 @@ CHANGED_KEYS = ["shop/t0/price/0", "shop/t0/price/2", "shop/t1/price/1"]
 @pytest.fixture
 def published(sandbox):
     node = wait_level(one_node(sandbox))
-    with Shop() as shop:
+    with Shop("max_prepared_transactions=1") as shop:
         shop.own(PRICE % 20 + PUBLISH)
         relay = shop.relay(sandbox, [node])
         shop.wait_backfilled()
@@ -97,7 +97,7 @@ def test_another_database_overwrites_and_deletes_nothing(sandbox, published):
 def test_a_repair_deletes_under_the_old_tag_and_after_unpublish(sandbox, published):
     node, shop, _ = published
     write(node, keyed("shop/t0/price/x\"é"), keyed("shop/t0/price/2/note"))
-    shop.own(PUBLISH.replace(");", ", '{tenant}');"))
+    shop.own("SELECT changeagent.unpublish('price');" + PUBLISH.replace(");", ", '{tenant}');"))
     shop.run([node], "--repair", "--delete", "1")
     check([len(replay(changes_of(node, tags=[tag]))) for tag in ("shop/t0/price", "t0")] == [0, 10], "a tag is left")
     shop.own("SELECT changeagent.unpublish('price'); SELECT changeagent.publish('price', 'shop/t0/price/{id}')")
@@ -126,6 +126,7 @@ def test_a_repair_names_the_transaction_that_it_waits_for(sandbox, published):
     node, shop, _ = published
     write(node, deletion("shop/t1/price/1"))
     Session(sandbox, shop.place("postgres")).sql("BEGIN; SELECT pg_current_xact_id()")
+    shop.sql("BEGIN; PREPARE TRANSACTION 'elsewhere'", "postgres")
     writer = Session(sandbox, shop.place())
     pid = writer.sql("BEGIN;" + CHANGES + "SELECT pg_backend_pid()")
     repair = start_command(sandbox, shop, node, "--repair")
