@@ -45,7 +45,8 @@ class Logical:
         wait_for("the copy", lambda: self.reader.sql("SELECT srsubstate FROM pg_subscription_rel") == "r", every=0.1)
 
     def lags(self):
-        return map(float, self.reader.sql("SELECT extract(epoch FROM at) - filler::numeric FROM pgbench_accounts").split())
+        rows = self.reader.sql("SELECT extract(epoch FROM at) - filler::numeric FROM pgbench_accounts")
+        return map(float, rows.split())
 
 
 class Ours:

@@ -136,6 +136,23 @@ def test_a_repair_names_the_transaction_that_it_waits_for(sandbox, published):
     check_prices(shop, node)
 
 
+def test_a_write_that_commits_while_a_repair_reads_is_not_overwritten(sandbox, published):
+    """A repair that does not wait for the writer is held between its read and its commit."""
+    node, shop, _ = published
+    write(node, deletion("shop/t1/price/1"))
+    shop.sql("""CREATE FUNCTION gate() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0
+            AS 'BEGIN PERFORM pg_advisory_xact_lock(7); RETURN NULL; END';
+        CREATE TRIGGER gate AFTER INSERT ON changeagent.outbox EXECUTE FUNCTION gate()""")
+    writer = Session(sandbox, shop.place())
+    writer.sql("BEGIN; UPDATE price SET eur = 99 WHERE id = 1")
+    repair = start_command(sandbox, shop, node, "--repair")
+    wait_for("a wait", lambda: shop.sql("SELECT 1 FROM pg_locks WHERE objid = 7 AND NOT granted UNION SELECT 1 FROM"
+                                        " pg_stat_activity WHERE query ~ 'pg_prepared_[x]acts'"))
+    writer.sql("COMMIT")
+    check(repair.wait(PATIENCE_S) == 0, repair.stdout.read())
+    check(all(b"99" in change["data"] for change in changes_of(node)[21:]), "the old value has followed the new one")
+
+
 def test_old_rows_that_the_cluster_refuses_stop_no_others(sandbox):
     node, validator = wait_level(one_node(sandbox)), Validator()
     set_validator(node, url=validator.url, prefix="shop/")

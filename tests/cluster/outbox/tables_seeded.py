@@ -101,7 +101,7 @@ class Judge:
             self.repairs += 1
             changes_tag = value is None and is_repair(following) and following["key"] == key
             check(changes_tag or value == self.captured.get(key),
-                  "change %d repairs %s to %s, after a write of %s" % (change["id"], key, value, self.captured.get(key)))
+                  "change %d repairs %s to %s, after writing %s" % (change["id"], key, value, self.captured.get(key)))
         elif "outbox-id" in change.get("headers", {}):
             self.captured[key] = self.by_tag[key, tag] = value
 

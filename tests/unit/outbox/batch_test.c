@@ -8,7 +8,6 @@ static struct batch batch;
 static uint64_t choose(const struct batch_row *rows, uint32_t count)
 {
     return batch_choose(rows, count, BATCH_ROWS_MAX, &batch);
-    , false
 }
 
 TEST(nothing_is_chosen_from_nothing)
@@ -16,7 +15,6 @@ TEST(nothing_is_chosen_from_nothing)
     CHECK(choose(NULL, 0) == 0 && batch.count == 0);
     batch_take_alone(NULL, 0, &batch);
     CHECK(batch.count == 0 && batch.unfinished == 0);
-    , false
 }
 
 TEST(transactions_go_in_the_order_in_which_they_end)
