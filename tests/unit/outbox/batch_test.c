@@ -74,8 +74,6 @@ TEST(a_transaction_of_more_rows_than_fit_goes_in_several_puts)
     CHECK(batch.count == 1 && batch.unfinished == 0);
 }
 
-TEST_MAIN()
-
 TEST(a_repair_shares_no_put)
 {
     const struct batch_row rows[] = {
@@ -83,3 +81,5 @@ TEST(a_repair_shares_no_put)
     CHECK(choose(rows, 4) == 0 && batch.count == 1 && batch.transactions == 1);
     CHECK(choose(rows + 1, 3) == 0 && batch.count == 2 && batch.transactions == 1);
 }
+
+TEST_MAIN()

@@ -45,3 +45,5 @@ TEST(a_cluster_that_takes_nothing_ends_the_repair)
     CHECK(repair_plan_after_comparison(&plan) == REPAIR_STEP_REFUSED);
     CHECK(repair_plan_after_chunk(&plan, "E_DENIED") == REPAIR_STEP_REFUSED);
 }
+
+TEST_MAIN()
