@@ -413,6 +413,9 @@ static uint32_t copy_rows(struct database *database, struct batch_row rows[BATCH
         rows[i] = (struct batch_row){database_number(result, i, 0), database_number(result, i, 1),
                                      database_number(result, i, 2), database_number(result, i, 3),
                                      *PQgetvalue(result, i, 4) != 0};
+    for (int i = 1; i < count && i < BATCH_ROWS_MAX; i++)
+        if (rows[i].xid == rows[i - 1].xid)
+            rows[i].last_id = rows[i - 1].last_id;
     if (count > 0 && rows[count - 1].id > database->newest)
         database->newest = rows[count - 1].id;
     return (uint32_t)count;

@@ -27,9 +27,11 @@
 #define OF_XID(xid) "FROM changeagent.outbox WHERE xid BETWEEN " xid " AND " xid " "
 #define LAST_ID_OF(xid) "(SELECT id " OF_XID(xid) "ORDER BY xid DESC, id DESC LIMIT 1) "
 
-/* Selects the first 1024 rows of `query` by id, with the columns of struct batch_row. */
-#define BATCH_ROWS(query)                                                                   \
-    "SELECT id, xid, " LAST_ID_OF("first.xid") "AS last_id, bytes, is_repair "              \
+/* Selects the first 1024 rows of `query` by id, with the columns of struct batch_row. `last_id` is
+ * null if the previous row has the same xid. */
+#define BATCH_ROWS(query)                                                      \
+    "SELECT id, xid, CASE WHEN xid IS DISTINCT FROM lag(xid) OVER (ORDER BY id) " \
+    "THEN " LAST_ID_OF("first.xid") "END AS last_id, bytes, is_repair "        \
     "FROM (" query " ORDER BY id LIMIT 1024) AS first ORDER BY id"
 
 /* The rows with the ids $1, as `found`. `chosen.place` is their position in the array. */
@@ -129,7 +131,8 @@ enum statement {
 #define SUPERSEDE                                                                           \
     "WITH relayed AS MATERIALIZED (SELECT id, key " CHOSEN_ROWS ") "                        \
     "UPDATE changeagent.rejected SET superseded = true "                                    \
-    "WHERE NOT superseded AND key = ANY (ARRAY(SELECT key FROM relayed)) "                  \
+    "WHERE EXISTS (SELECT FROM changeagent.rejected WHERE NOT superseded) " \
+    "AND NOT superseded AND key = ANY (ARRAY(SELECT key FROM relayed)) "                  \
     "AND id < (SELECT max(id) FROM relayed WHERE key = rejected.key)"
 
 /* Selects a table of which row-level security may hide rows from this role, whether that is the

@@ -45,7 +45,7 @@ DECLARE
         WHEN cardinality(tags) > 64 OR array_ndims(tags) > 1 THEN 'tags_are_64_of_256_bytes'
         WHEN type < 0 THEN 'type_is_not_negative' END;
 BEGIN
-    IF headers <> '{}' THEN
+    IF headers <> '{}' AND headers <> '{"outbox-repair": "true"}' THEN
         violated := least(violated, CASE
             WHEN headers ->> 'outbox-id' IS NOT NULL THEN 'header_outbox_id_is_reserved'
             WHEN jsonb_typeof(headers) <> 'object' THEN 'headers_are_an_object'

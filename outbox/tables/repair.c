@@ -136,7 +136,7 @@ static enum err wait_for_writers(struct table_io *io)
 static enum err reserve(struct writer *writer, uint32_t count)
 {
     struct table_io *io = writer->io;
-    TRY(TABLE_IO_RUN(io, "SELECT changeagent.reserve($1)", DECIMAL(count)));
+    TRY(TABLE_IO_RUN(io, "SELECT * FROM changeagent.reserve($1)", DECIMAL(count)));
     writer->ids = bytes_resize(writer->ids, count, sizeof *writer->ids);
     for (uint32_t i = 0; i < count; i++)
         writer->ids[i] = table_io_number(io, (int)i, 0);
