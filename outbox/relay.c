@@ -122,10 +122,11 @@ static enum err park(struct relay *relay, const struct ca_error *error)
 static enum err drop_repair(struct relay *relay, const struct ca_error *error)
 {
     uint64_t count;
+    const char *key = relay->changes.at[0].key;
     TRY(ledger_drop(&relay->database, &relay->put, error->name, &count));
     if (count > 0)
-        log_warn("repair_dropped", kv_u64("rows", count), kv_text("error", error->name),
-                 kv_text("detail", error->detail));
+        log_warn("repair_dropped", kv_u64("rows", count), kv_text("key", key != NULL ? key : ""),
+                 kv_text("error", error->name), kv_text("detail", error->detail));
     on_done(relay);
     relay->put = (struct noted_put){0};
     return ERR_NONE;

@@ -152,11 +152,11 @@ BEGIN
             WHERE t.columns IS NOT NULL AND changeagent.overlap(t.pattern, wanted)
                 AND (t.pattern <> wanted OR (t.rel <> $1 AND t.table_name <> $1::text)) LOOP
         RAISE 'these keys can collide with %, which belongs to %', other.pattern, coalesce(other.rel::text, 'no table')
-            USING HINT = format('Use another word in the template, or call changeagent.unpublish(%L).', other.pattern);
+            USING HINT = 'Use another word in the template. Only if it replaces that pattern, unpublish that first.';
     END LOOP;
     FOR name IN SELECT unnest(columns) EXCEPT SELECT unnest(changeagent.columns_of(rel)) LOOP
         RAISE '% has no stored column "%"', rel, name
-            USING HINT = format('Give a list of columns, and choose from %s.', changeagent.columns_of(rel));
+            USING HINT = format('Give templates and a list of columns that choose from %s.', changeagent.columns_of(rel));
     END LOOP;
     IF NOT primary_key <@ changeagent.named_in(key) THEN
         RAISE 'the key must contain the whole primary key of %', rel

@@ -101,6 +101,8 @@ static void print_result(struct comparison *comparison, const struct published_t
     const struct repair_plan *plan = &table->plan;
     bool is_equal = repair_plan_differences(plan) == 0;
     const char *verdict = is_equal ? "equal" : "different";
+    if (step == REPAIR_STEP_WRITE && plan->rounds > 1)
+        return;
     progress_hide();
     printf("%s: %s\n", table->pattern, step == REPAIR_STEP_WRITE ? "repairing" : verdict);
     for (enum difference_kind kind = 0; kind < DIFFERENCE_KINDS; kind++)

@@ -6,7 +6,7 @@ from kit.commands import cli, command, endpoints_of, execute
 from kit.credentials import start_keyed_nodes
 from kit.gateway import Gateway
 from kit.harness import check, long_only, tool, wait_for
-from kit.nodes import one_node, wait_level
+from kit.nodes import leader_and_others, one_node, wait_level
 from kit.outbox import RELAY, ROW, Postgres, Relay, relay_findings, wait_finding
 from kit.releases import VERSION_1_2, older_programs
 
@@ -16,7 +16,8 @@ def wait_reported(node, name="outbox.shop"):
 
 
 def test_only_a_dead_relay_is_named_and_none_counts_as_a_machine(sandbox, monkeypatch):
-    node = wait_level(one_node(sandbox), 9)
+    node, others = leader_and_others(sandbox, 3)
+    wait_level(node, 9)
     write(node, keyed("web/a"))
     with Postgres() as shop:
         shop.create("alive", "UTF8")
@@ -31,11 +32,12 @@ def test_only_a_dead_relay_is_named_and_none_counts_as_a_machine(sandbox, monkey
             check(json.loads(execute(*argv, "machines", "-o", "json").stdout)["machines"] == [], "it is a machine")
             rollout = execute(*argv, "rollout", "1", "--consumers", "*", "--expect", "1")
             check(rollout.returncode not in (0, 2) and "outbox" not in rollout.stdout, rollout)
-            gateway = Gateway(sandbox, [node])
+            gateway = Gateway(sandbox, [node, *others])
             metrics = gateway.ask("GET", "/metrics")[2].decode()
             check("changeagent_relays_failed 0\n" in metrics and 'group="outbox"' not in metrics, metrics)
+        others[0].kill()
         wait_for("the metric", lambda: b"relays_down 1\n" in gateway.ask("GET", "/metrics")[2], every=1, seconds=90)
-        wait_finding(node, "is down")
+        wait_finding(node, "is down", "warn")
         command(node, "consumer", "remove", "outbox.shop")
         check(not relay_findings(node), relay_findings(node))
 

@@ -77,7 +77,7 @@ def test_no_migration_makes_a_write_fail(sandbox):
         shop.wait_empty()
         check([change["key"] for change in changes_of(node)[count:]] == ["shop/t1/price/3"], "other changes")
         check("renamed" in shop.run([node], "--repair", code=CANNOT_TELL), "")
-        check("Give a list of columns" in shop.try_sql(PUBLISH.replace(", '{eur}'", "")).stderr, "")
+        check("a list of columns" in shop.try_sql(PUBLISH.replace(", '{eur}'", "")).stderr, "")
         shop.own(PUBLISH.replace("eur", "count"))
         shop.run([node], "--repair")
         check_prices(shop, node, columns="id, tenant, count")
