@@ -12,7 +12,8 @@ from kit.changes import Connection, changes_of, deletion, keyed
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, check_exit, make_certificate, output_of
 from kit.files import write_file
 from kit.gateway import Gateway
-from kit.harness import PATIENCE_S, TESTS, check, has_long_form, log_of, put_map, run_tool, tool, wait_for, wait_leader
+from kit.harness import (PATIENCE_S, TESTS, alone_when_long, check, has_long_form, log_of, put_map, run_tool, tool,
+                         wait_for, wait_leader)
 from kit.machine import isolate, libc, need_program
 from kit.manual import blocks
 from kit.nodes import leader_and_others, level_2
@@ -45,6 +46,7 @@ def is_listening(port):
 
 
 @has_long_form
+@alone_when_long
 def test_the_validators_of_the_manual_survive_bursts_and_any_data(sandbox):
     node, _ = leader_and_others(sandbox, 1)
     writer = Connection(node)

@@ -16,7 +16,7 @@ from kit.changes import changes_of
 from kit.commands import command_at
 from kit.consul import Consul
 from kit.gateway import Gateway
-from kit.harness import check, has_long_form, long_only, wait_for, wait_leader
+from kit.harness import alone_when_long, check, has_long_form, long_only, wait_for, wait_leader
 from kit.lock_writers import PrefixWriters
 from kit.nodes import PAUSE_S, Paused, cluster_and_leader, wait_caught_up
 from kit.validators import StatusValidator
@@ -164,6 +164,7 @@ def test_consul_lock_never_has_two_holders_or_an_early_takeover(sandbox):
 
 
 @has_long_form
+@alone_when_long
 def test_consul_lock_is_not_freed_by_the_writers_of_its_prefix(sandbox):
     cluster, gateways = cluster_and_gateways(sandbox)
     writers = PrefixWriters(sandbox, cluster.nodes, "service/")

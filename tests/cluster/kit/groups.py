@@ -21,7 +21,7 @@ FILES = {
         checkpoints/checkpointing raft/joining storage/tagrules access/clientkeys raft/identity storage/faults
         raft/discovery access/revocation checkpoints/records clients/consumer_places storage/restoring storage/offline
         cli/data_files access/limits access/garbage access/validators raft/clocks cli/flags cli/newcomer cli/importing
-        storage/restore_steps storage/load_puts access/tenant_stream
+        storage/restore_steps storage/load_puts access/tenant_stream outbox/tables_seeded
     """.split(),
     "timed": """
         raft/catchup checkpoints/consumers raft/large storage/damage raft/membership raft/kills raft/pauses
