@@ -11,6 +11,7 @@ from kit.harness import ROOT, Sandbox, check
 INTERNAL = {"found", "probe", "backup_history", "asks_leader", "restarted", "node_endpoint"}
 DAEMONS = "d -api -checkpointer -consensus -discovery -gateway -outbox -storage -validator".split()
 WITHOUT_VALUE = {"--version", "--check-config", "--once", "--schema"}
+NOT_IN_FILES = {"--config", "--compare", "--repair", "--delete"}
 
 
 def test_the_help_of_a_node_lists_every_option(sandbox: Sandbox) -> None:
@@ -36,9 +37,9 @@ def test_the_help_of_each_daemon_fits_100_columns_and_shows_values() -> None:
         for flag, rest in flags:
             if flag in WITHOUT_VALUE:
                 continue
-            check(re.match(r" ('?[A-Z]|yes\|no )", rest), "%s shows no value: %s" % (flag, rest))
+            check(re.match(r" (['\[]?[A-Z]|yes\|no )", rest), "%s shows no value: %s" % (flag, rest))
             name = flag[2:].replace("-", "_")
-            check(flag == "--config" or re.search(r" \[\w+/%s(, default \S+)?\]$" % name, rest),
+            check(flag in NOT_IN_FILES or re.search(r" \[\w+/%s(, default \S+)?\]$" % name, rest),
                   "%s does not name its option: %s" % (flag, rest))
 
 

@@ -28,8 +28,8 @@ def reports(node: tool.Node) -> dict[str, str]:
 
 
 def wait_report(node: tool.Node, text: str) -> None:
-    """The report keeps its name, and there is no second one."""
-    wait_for("the report %r" % text, lambda: reports(node) == ({"outbox.shop": text} if text else {}), every=0.1)
+    """The report keeps its name, and there is no second one. That of a healthy relay has no failure."""
+    wait_for("the report %r" % text, lambda: reports(node) == {"outbox.shop": text or None}, every=0.1)
 
 
 def send(shop: Postgres, *statements: str) -> None:
