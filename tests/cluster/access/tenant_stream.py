@@ -111,18 +111,20 @@ def test_a_holder_that_moves_costs_a_tenant_no_event(sandbox):
     node, acme = start(sandbox)
     acme.ask("head")
     (subscriber := Subscriber(node, acme, "tacme")).expect("progress")
+    tagged(node, "acme")  # a holder can overtake the first puts, which wait until the leader knows the validators
     with context.socket(zmq.DEALER) as writer:  # it does not wait for replies, so the puts are applied together
         writer.connect(node.places()["api"])
         born = ask_until(node.places()["api"], "hello", "hello_is")["born"]
-        for number in range(1, 51):
+        for number in range(2, 52):
             for body, more in ({"changes": [{"tags": ["acme"]}]}, {}), (
                     {"name": "archive", "from": number, "for_s": 60}, {"holder": True}):
                 writer.send(msgpack.packb({"verb": "put", "txid": os.urandom(16), "born": born,
                                            "body": msgpack.packb(body), **more}))
         for _ in range(100):
-            same(msgpack.unpackb(writer.recv_multipart()[-1])["verb"], "put_done")
+            reply = msgpack.unpackb(writer.recv_multipart()[-1])
+            check(reply["verb"] == "put_done", reply)
     tagged(node, "acme")
-    for number in range(1, 52):
+    for number in range(1, 53):
         subscriber.expect("event", id=number)
 
 
