@@ -247,7 +247,9 @@ DECLARE
 BEGIN
     PERFORM pg_advisory_xact_lock(1667785063, 3);
     SELECT array_agg(pattern) INTO patterns FROM changeagent.tables
-    WHERE CASE WHEN strpos(what, '/') > 0 THEN pattern = changeagent.pattern_of(what) ELSE rel = to_regclass(what) END;
+    WHERE CASE WHEN strpos(what, '/') > 0 THEN pattern = changeagent.pattern_of(what)
+               WHEN rel IS NULL THEN table_name IN (what, quote_ident(current_schema) || '.' || what)
+               ELSE rel = to_regclass(what) END;
     IF patterns IS NULL AND strpos(what, '/') = 0 AND to_regclass(what) IS NOT NULL THEN
         RETURN what || ' is not published';
     ELSIF patterns IS NULL THEN

@@ -23,8 +23,9 @@ enum {
     HISTORY
 };
 static const char read_tables[] =
-    "SELECT pattern, key, fingerprint, coalesce(regexp_replace(rel::text, '^public[.]', ''), "
-    "pattern), broken, columns IS NULL, backfills, skipped, due, differences, "
+    "SELECT pattern, key, fingerprint, "
+    "regexp_replace(coalesce(rel::text, table_name), '^public[.]', ''), "
+    "broken, columns IS NULL, backfills, skipped, due, differences, "
     "abs(extract(epoch FROM now() - compared_at))::bigint, "
     "CASE WHEN substr(compared_history, 18) = server THEN left(compared_history, 16) END "
     "FROM changeagent.tables ORDER BY columns IS NULL, pattern";

@@ -11,7 +11,7 @@ enum { TABLE_PATTERN_MAX = 256 };
 struct published_table {
     uint32_t number; /* its position in the list */
     const char *pattern, *key_template, *fingerprint;
-    const char *name;   /* the pattern if there is no table */
+    const char *name;   /* the one at publish if the table is unpublished or dropped */
     const char *broken; /* why, with the remedy; or empty */
     bool is_unpublished, backfills, has_skipped, is_due;
     /* The stored verdict. Its history is 0 if there is none, or the database has restarted. */

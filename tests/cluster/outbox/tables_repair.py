@@ -105,6 +105,14 @@ def test_a_repair_deletes_under_the_old_tag_and_after_unpublish(sandbox, publish
     check(len(replay(changes_of(node))) == 21 and shop.sql("SELECT count(*) FROM changeagent.tables") == "1", "")
 
 
+@pytest.mark.parametrize("drop", ["", "DROP TABLE price;"])
+def test_a_table_keeps_its_name_until_its_keys_are_deleted(published, drop):
+    node, shop, _ = published
+    shop.own(drop + "SELECT changeagent.unpublish('price')")
+    shop.run([node], "--repair", "price", "--delete", "20")
+    check(replay(changes_of(node)) == {}, "keys are left")
+
+
 def test_a_detached_partition_is_found_and_repaired(sandbox):
     node = wait_level(one_node(sandbox))
     with Shop() as shop:
