@@ -47,6 +47,7 @@ static enum err fail(struct database *database, const char *reason, const char *
     PQfinish(database->connection);
     database->result = NULL;
     database->connection = NULL;
+    database->is_denied = false;
     return ERR_CLOSED;
 }
 
@@ -58,8 +59,12 @@ static enum err take_result(struct database *database, PGresult *result)
     if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK)
         return ERR_NONE;
     const char *reason = PQresultErrorMessage(result);
-    return fail(database, *reason != '\0' ? reason : PQerrorMessage(database->connection),
-                PQresultErrorField(result, PG_DIAG_MESSAGE_HINT));
+    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    bool is_denied = state != NULL && strcmp(state, "42501") == 0;
+    enum err err = fail(database, *reason != '\0' ? reason : PQerrorMessage(database->connection),
+                        PQresultErrorField(result, PG_DIAG_MESSAGE_HINT));
+    database->is_denied = is_denied;
+    return err;
 }
 
 enum err database_fail_without_effect(struct database *database, const char *what)

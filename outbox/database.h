@@ -57,6 +57,7 @@ struct database {
     uint64_t recheck_at_ms;
     struct ledger ledger;
     char failure[256]; /* the last error message, kept so that it is not logged every second */
+    bool is_denied;    /* that error was a missing grant */
 };
 
 /* A put that is in flight. It is recorded in the database before it is sent: after a crash the same

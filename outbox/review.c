@@ -57,15 +57,17 @@ static enum err judge_sent(struct database *database, struct ca *ca)
 /* ---- the report ------------------------------------------------------------------------------ */
 
 /* Returns true if rows are known to be stuck or lost. */
-static bool describe(const struct review *review, const struct ledger *ledger,
+static bool describe(const struct review *review, const struct database *database,
                      char text[CONSUMER_FAILURE_MAX + 1])
 {
+    const struct ledger *ledger = &database->ledger;
     char stuck[96] = "", lost[64] = "", parked[40] = "";
     if (review->stuck_xid != 0)
         snprintf(stuck, sizeof stuck, "stuck at the transaction %" PRIu64 " with %s; ",
                  review->stuck_xid, review->stuck_error);
     else if (review->failures >= FAILURES_TO_REPORT)
-        snprintf(stuck, sizeof stuck, "%s; ", FAILS);
+        snprintf(stuck, sizeof stuck, "%s%s; ", FAILS,
+                 database->is_denied ? ": the relay's role lacks a grant" : "");
     else if (ledger->may_hide_rows)
         snprintf(stuck, sizeof stuck, "row-level security may hide rows; ");
     else if (ledger->waited_ms >= LAG_MS)
@@ -223,7 +225,7 @@ static void update_report(struct review *review, const struct database *database
 void review_report(struct review *review, const struct database *database, struct ca *ca)
 {
     char text[sizeof review->reported];
-    bool is_urgent = describe(review, &database->ledger, text);
+    bool is_urgent = describe(review, database, text);
     update_report(review, database, ca, text, is_urgent);
 }
 

@@ -189,6 +189,14 @@ def test_a_backfill_finishes_within_a_quota(sandbox):
         check("log_waits" not in relay.said(), relay.said())
 
 
+def test_a_relay_without_any_grant_says_so(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own('REVOKE USAGE ON SCHEMA changeagent FROM "changeagent-outbox"')
+        shop.relay(sandbox, [node])
+        wait_finding(node, "cannot use its database: the relay's role lacks a grant")
+
+
 def test_missing_rights_are_named(sandbox):
     authority, (node,) = start_keyed_nodes(sandbox, 1)
     with Shop() as shop:
