@@ -391,6 +391,13 @@ enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
 enum ca_code ca_count_keys(struct ca *ca, const struct ca_query *query,
                            const struct ca_key_filter *filter, struct ca_count *count);
 
+/* Like ca_list, but returns only the changes that are still the value of their key, even if they
+ * were trimmed. The query needs `tags`, unless a tenant's certificate supplies them, and takes no
+ * times, no waiting and no backward paging. A key that is written while you read the pages can
+ * appear again. Pages stay empty while the node builds its index, and the call then pauses briefly.
+ * Returns CA_REFUSED with E_UNSUPPORTED if all nodes are too old. */
+enum ca_code ca_list_current(struct ca *ca, const struct ca_query *query, struct ca_page **page);
+
 struct ca_page_info {
     bool at_start, at_end;      /* no change before, after the page matches */
     uint64_t first_id, last_id; /* first change kept and newest change of that node */

@@ -347,7 +347,9 @@ struct ca_consumer_query {
     const char *after;   /* the last name of the previous page */
     uint32_t limit;      /* 0: as many as fit into one reply */
     uint64_t change;     /* the id for `state`, or 0 */
-    char spare[CA_SPARE];
+    /* For monitoring: idle followers that have deferred their positions are not asked for them. */
+    bool is_passive;
+    char spare[CA_SPARE - 1];
 };
 
 struct ca_consumer_page {
@@ -356,7 +358,10 @@ struct ca_consumer_page {
     bool at_end;                /* if false, count is at least 1 */
     uint64_t first_id, last_id; /* of the log */
     uint64_t now;               /* log time of the node, to compare with `acked` */
-    char spare[CA_SPARE];
+    /* A follower that lacks the change may only have deferred its position. Ask again; this flag is
+     * cleared within 10 s. */
+    bool is_settling;
+    char spare[CA_SPARE - 1];
 };
 
 /* Reads a page of the consumers that this client owns or whose prefix it may watch. `query` may be

@@ -88,8 +88,11 @@ static enum err copy_rows(struct ca_consumer_page *page, struct span rest)
 enum err consumer_page_copy(void *into, const struct message *reply)
 {
     const struct message_consumer_page_is *is = &reply->consumer_page_is;
-    *(struct ca_consumer_page *)into = (struct ca_consumer_page){
-        .at_end = is->at_end, .first_id = is->first_id, .last_id = is->last_id, .now = is->born};
+    *(struct ca_consumer_page *)into = (struct ca_consumer_page){.at_end = is->at_end,
+                                                                 .first_id = is->first_id,
+                                                                 .last_id = is->last_id,
+                                                                 .now = is->born,
+                                                                 .is_settling = is->settling};
     return copy_rows(into, is->consumers);
 }
 
@@ -113,7 +116,8 @@ static enum ca_code read_page(struct ca *ca, const struct ca_consumer_query *que
     *asked = (struct message_consumer_page){.pattern = client_text(query->pattern),
                                             .after = client_text(query->after),
                                             .limit = query->limit,
-                                            .change = query->change};
+                                            .change = query->change,
+                                            .passive = query->is_passive};
     asked->consistency = client_consistency(ca, &asked->max_lag_ms);
     return client_call(ca, request, consumer_page_copy, page);
 }

@@ -2,8 +2,10 @@
 #include "client/c/handle/client.h"
 #include "client/private.h"
 
+#include "common/clock.h"
 #include "common/text.h"
 #include "protocol/log/change.h"
+#include "protocol/log/cursor.h"
 
 #include <stdlib.h>
 
@@ -157,8 +159,9 @@ static void fill_list(struct message_list *list, const struct ca_query *query)
     list->latest = query->latest;
 }
 
-enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
-                          const struct ca_key_filter *filter, struct ca_page **page)
+static enum ca_code read_list(struct ca *ca, const struct ca_query *query,
+                              const struct ca_key_filter *filter, bool is_current,
+                              struct ca_page **page)
 {
     const struct ca_key_filter keys = filter != NULL ? *filter : (struct ca_key_filter){0};
     *page = NULL;
@@ -171,6 +174,7 @@ enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
     if (request == NULL)
         return client_no_memory(ca);
     fill_list(&request->message.list, query);
+    request->message.list.current = is_current;
     request->message.list.key = client_text(keys.key);
     request->message.list.prefix = client_text(keys.prefix);
     request->message.list.min_id = ca->seen;
@@ -184,9 +188,38 @@ enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
     return code;
 }
 
+enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
+                          const struct ca_key_filter *filter, struct ca_page **page)
+{
+    return read_list(ca, query, filter, false, page);
+}
+
 enum ca_code ca_list(struct ca *ca, const struct ca_query *query, struct ca_page **page)
 {
     return ca_list_keys(ca, query, NULL, page);
+}
+
+/* A page that ends where it begins has not advanced. */
+static bool waits_for_index(const struct ca_page *page)
+{
+    struct ca_page_info info;
+    struct cursor start;
+    ca_page_info(page, &info);
+    return !info.at_end && cursor_parse(SPAN_TEXT(info.prev), &start) == ERR_NONE &&
+           start.id > info.scanned_to;
+}
+
+enum ca_code ca_list_current(struct ca *ca, const struct ca_query *query, struct ca_page **page)
+{
+    enum { INDEX_PAUSE_MS = 100 };
+    struct ca_query current = *query;
+    current.latest = true;
+    current.until = query->until > 0 ? query->until : INT64_MAX;
+    enum ca_code code = read_list(ca, &current, NULL, true, page);
+    if (code == CA_OK && waits_for_index(*page))
+        for (uint64_t end_ms = clock_now_ms() + INDEX_PAUSE_MS; clock_now_ms() < end_ms;)
+            client_poll(ca, INDEX_PAUSE_MS);
+    return code;
 }
 
 static enum err copy_head(void *into, const struct message *reply)

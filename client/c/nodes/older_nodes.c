@@ -6,8 +6,11 @@ bool older_nodes_is_reply(const struct message *request, const struct message *r
 {
     switch (request->type) {
     case MESSAGE_LIST:
+        if (reply->type == MESSAGE_FAILED)
+            return request->list.current && span_is(reply->failed.error, err_name(ERR_TRUNCATED));
         return reply->type == MESSAGE_LIST_IS &&
-               !(span_equal(request->list.key, reply->list_is.key) &&
+               !(request->list.current == reply->list_is.current &&
+                 span_equal(request->list.key, reply->list_is.key) &&
                  span_equal(request->list.prefix, reply->list_is.prefix));
     case MESSAGE_ESTIMATE:
         return reply->type == MESSAGE_ESTIMATE_IS &&
@@ -41,9 +44,12 @@ static bool has_node_to_ask(const struct ca *ca, const struct client_request *re
     return false;
 }
 
-static const char *advice_for(enum message_type type)
+static const char *advice_for(const struct message *request)
 {
-    switch (type) {
+    if (request->type == MESSAGE_LIST && request->list.current)
+        return "no reachable server lists the current values of a tag; upgrade the servers to "
+               "1.3.0 or later";
+    switch (request->type) {
     case MESSAGE_WATCH_KEYS:
         return "no reachable server supports watches; upgrade the servers to 0.3.0 or later";
     case MESSAGE_SCAN_AT:
@@ -76,8 +82,7 @@ void older_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
     request->older_nodes |= (uint64_t)1 << slot;
     const struct attempt_refusal refusal = {
         .error = ERR_UNSUPPORTED, .retryable = !request->pinned && has_node_to_ask(ca, request)};
-    client_describe_error(&request->result.error, ERR_UNSUPPORTED,
-                          advice_for(request->message.type));
+    client_describe_error(&request->result.error, ERR_UNSUPPORTED, advice_for(&request->message));
     attempt_refused(&request->attempt, send, &refusal, clock_now_ms(), (uint32_t)request->number);
     if (request->attempt.state == ATTEMPT_FAILED)
         requests_finish(ca, request, NULL);
