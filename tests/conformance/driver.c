@@ -175,7 +175,9 @@ static enum ca_code list(struct driver *driver, const json_t *in, json_t *out)
     char cursor[192];
     for (bool end = false; !end;) {
         struct ca_page *page;
-        enum ca_code code = ca_list(driver->ca, &query, &page);
+        enum ca_code code = json_is_true(json_object_get(in, "current"))
+                                ? ca_list_current(driver->ca, &query, &page)
+                                : ca_list(driver->ca, &query, &page);
         if (code != CA_OK)
             return code;
         add_page(rows, page);

@@ -69,6 +69,8 @@ export interface ListOptions extends Range, CallOptions {
   reverse?: boolean;
   /** Returns only the newest change of each key. */
   latest?: boolean;
+  /** Returns only the changes that are still the value of their key, even if they were trimmed. */
+  current?: boolean;
   /** Leaves out the data. */
   headersOnly?: boolean;
   /** The maximum number of changes. */
@@ -150,7 +152,8 @@ export interface MirrorStart {
 
 const FILTER_NAMES = ["tags", "allTags", "noTags", "key", "prefix"];
 const RANGE_NAMES = [...FILTER_NAMES, "since", "until", "sinceTime", "untilTime"];
-const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "headersOnly", "limit", "block", "signal"];
+const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "current", "headersOnly", "limit",
+  "block", "signal"];
 const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold", "checkpoint"];
 const STATE_NAMES = ["checkpoint", "tags", "cursor", "consumer", "hold", "signal"];
 export const WRITE_NAMES = ["expect", "deadline", "ack", "write", "signal"];
@@ -208,7 +211,11 @@ function checkQuery(what: string, given: object, names: readonly string[]): Fiel
   return fields;
 }
 
-export const checkList = (given: ListOptions): Fields => checkQuery("list", given, LIST_NAMES);
+export function checkList(given: ListOptions): Fields {
+  const fields = checkQuery("list", given, LIST_NAMES);
+  return fields.current ? { until: Number.MAX_SAFE_INTEGER, ...fields, latest: true } : fields;
+}
+
 export const checkCount = (given: Range): Fields => checkQuery("count", given, [...RANGE_NAMES, "signal"]);
 export const checkScan = (given: object): Fields => ({ prefix: "", ...checkQuery("scan", given, ["prefix", "after", "limit", "signal"]) });
 export const checkHistory = (key: string, given: HistoryOptions): Fields =>
@@ -299,6 +306,11 @@ function pageBefore(fields: Fields, page: Page): Fields {
     { first_id: page.firstId });
 }
 
+/** Returns true if a page of current values has not advanced, because the node is building its index. */
+export function waitsForIndex(fields: Fields, page: Page): boolean {
+  return Boolean(fields.current) && !page.atEnd && page.scannedTo <= (parseCursor(fields.cursor ?? "")?.id ?? fields.since ?? 0);
+}
+
 /** Returns the request fields for the next page, or undefined after the last page. A query with `last`, `before` or
  * `atTime` has only one page, unless `reverse` makes it read backwards. */
 export function nextPage(fields: Fields, page: Page): Fields | undefined {
@@ -344,7 +356,7 @@ export function toChanges(engine: Engine, rows: readonly Fields[] | undefined): 
 export function toPage(engine: Engine, page: Fields): Page {
   const lastId = page.last_id ?? 0;
   return { changes: toChanges(engine, page.changes), next: page.next ?? "", prev: page.prev ?? "", atStart: page.at_start ?? false,
-    atEnd: page.at_end ?? false, firstId: page.first_id ?? 0, lastId, scannedTo: page.scanned_to ?? lastId };
+    atEnd: page.at_end ?? false, firstId: page.first_id ?? 0, lastId, scannedTo: page.scanned_to ?? (page.current ? 0 : lastId) };
 }
 
 export function toHead(head: Fields): Head {

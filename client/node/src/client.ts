@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   addCount, checkCount, checkFollow, checkHistory, checkList, checkMirror, checkMs, checkPoint, checkScan, checkWatch, checkWrite,
-  firstPage, nextKeys, nextKeysAt, nextPage, putRequest, toChanges, toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions,
-  type FollowOptions, type GetOptions, type HistoryOptions, type ListOptions, type MirrorOptions, type Range, type ScanOptions,
-  type StateOptions, type WatchOptions, type WriteOptions,
+  firstPage, nextKeys, nextKeysAt, nextPage, putRequest, toChanges, toHead, toPage, toResult, toStatus, waitsForIndex, WRITE_NAMES,
+  type CallOptions, type FollowOptions, type GetOptions, type HistoryOptions, type ListOptions, type MirrorOptions, type Range,
+  type ScanOptions, type StateOptions, type WatchOptions, type WriteOptions,
 } from "./calls.js";
 import { KEY_BYTES_MAX, checkNames, checkNumber, checkText } from "./codec.js";
 import { CredentialsFile, defaultKeyFile, type Keys } from "./credentials.js";
@@ -14,6 +15,7 @@ import type { Access } from "./keepalive.js";
 import { Mirror } from "./mirror.js";
 import type { Fields } from "./msgpack.js";
 import { NODES_MAX, isEndpoint } from "./nodes.js";
+import { indexPauseMs } from "./replies.js";
 import { Sockets, nowMs } from "./sockets.js";
 import { StateFollower } from "./state_follower.js";
 import {
@@ -391,6 +393,7 @@ export class Changes implements AsyncIterable<Change> {
     let fields: Fields | undefined = firstPage(this.#fields, left);
     while (fields) {
       const page = await this.#read(fields);
+      if (waitsForIndex(fields, page)) await sleep(indexPauseMs(0));
       yield* page.changes;
       if (left && page.changes.length >= left) return;
       left -= left && page.changes.length;

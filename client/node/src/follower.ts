@@ -55,7 +55,7 @@ export class Follower implements AsyncIterableIterator<Change> {
    * so store it periodically even if no change arrives. It is empty until the position is known. */
   get cursor(): string {
     // The consumer's stored position is still being read, and may override the start given in the options.
-    if (this.#core.place?.state === "reading") return "";
+    if (this.#core.place?.state === "reading" || !this.#core.isComplete(this.#isUnreceived())) return "";
     return this.#core.position.print(this.#client.engine, this.#isUnreceived());
   }
 
@@ -138,7 +138,8 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   /** For a consumer, marks the last received change as processed. */
   ack(): void {
-    this.#core.place?.ack(this.#core.position.id(this.#isUnreceived()));
+    const beforeLast = this.#isUnreceived();
+    if (this.#core.isComplete(beforeLast)) this.#core.place?.ack(this.#core.position.id(beforeLast));
   }
 
   #hold(now: number, forStore: boolean): void {
@@ -160,7 +161,7 @@ export class Follower implements AsyncIterableIterator<Change> {
     const place = this.#core.place!;
     this.#keeper ??= setInterval(() => this.#keep(nowMs()), KEEP_MS).unref();
     this.#keep(now);
-    if (now < this.#holdEndMs && (place.isChecking || (this.#holdsForStore && !place.isStored))) return false;
+    if (now < this.#holdEndMs && (place.isChecking || (this.#holdsForStore && place.hasNews))) return false;
     this.#holdEndMs = 0;
     this.#holdsForStore = false;
     return now < this.#yieldDueMs;

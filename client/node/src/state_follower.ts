@@ -1,11 +1,12 @@
 /** A follower that lets the application maintain the newest change of each key. It reads the log through a Follower. If
  * the log cannot be read from the current position, as after a trim or a restore, it sends a reset event, which tells
  * the application to discard its data. It then delivers the rows of a checkpoint, and starts a new Follower at the
- * checkpoint's position. */
+ * checkpoint's position. Without a checkpoint, a follower with tags reads their current values from a node. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CheckpointLoader, type Loaded } from "./checkpoint_loader.js";
 import type { Client } from "./client.js";
+import { NO_HASH, parseCursor, printCursor } from "./codec.js";
 import { Request } from "./engine.js";
 import { ChangeagentError, NoLeader, OutcomeOpen, TimedOut, Truncated } from "./errors.js";
 import { OLD_POSITION, type Start } from "./follow.js";
@@ -13,6 +14,7 @@ import { Follower } from "./follower.js";
 import { Handover } from "./handover.js";
 import { encode, type Fields } from "./msgpack.js";
 import { REJECTED_FIELD } from "./place.js";
+import { indexPauseMs, REPAIR_PAUSE_MS, REPAIRABLE } from "./replies.js";
 import { nowMs } from "./sockets.js";
 import type { StateEvent } from "./types.js";
 import type { Ask } from "./watcher.js";
@@ -24,6 +26,8 @@ const OLD_POSITION_ATTEMPTS = 3;
 
 type Next = IteratorResult<StateEvent, undefined>;
 type Events<Result = void> = AsyncGenerator<StateEvent, Result>;
+/** Where a follower that reads current values starts. */
+type Current = Pick<Start, "cursor" | "currentUntil">;
 
 function needsReset(error: unknown): error is ChangeagentError {
   return error instanceof Truncated ||
@@ -69,8 +73,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** The position after the last event that was received; store it with your data. It is empty from a reset until the last
-   * row of the checkpoint, so a program that stops in between starts with a reset again. */
+  /** The position after the last event that was received; store it with your data. It is empty from a reset until the copy
+   * is complete, so a program that stops in between starts with a reset again. */
   get cursor(): string {
     return this.#isUnreceived() ? this.#cursorBefore : (this.#follower?.cursor ?? this.#cursor);
   }
@@ -164,9 +168,9 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     }
     await sleep(Math.max(0, this.#resetMs + RESET_MS - nowMs()), undefined, { signal });
     const loader = new CheckpointLoader(engine, this.#ask, tags, signal);
-    let loaded: Loaded | undefined;
+    let loaded: Loaded | undefined, current: Current | undefined;
     try {
-      loaded = await this.#findState(loader, isTrimmed, mayResume ? OLD_POSITION_ATTEMPTS : Infinity);
+      ({ loaded, current } = await this.#findState(loader, isTrimmed, mayResume ? OLD_POSITION_ATTEMPTS : Infinity));
     } catch (error) {
       if (!mayResume || signal.aborted) throw error;
       this.#continuation = this.#start; // it resumes with a warning
@@ -176,22 +180,47 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
       // Remove the consumer's stored position before delivering the checkpoint. Otherwise a consumer that is
       // interrupted would restart from its old position. Another node might accept that position, if it has trimmed no
       // change with these tags. The consumer would then continue with only some of the checkpoint's rows.
-      if (isReplaced || row.before_fork || (isTrimmed && loader.selectedTags.length > 0)) await this.#removePosition();
+      if (current || isReplaced || row.before_fork || (isTrimmed && loader.selectedTags.length > 0)) await this.#removePosition();
       if (loaded) yield* this.#readRows(loaded);
-      else yield this.#beginReset(0, "");
+      else yield this.#beginReset(0, "", current);
     } finally {
       loaded?.file.close();
     }
   }
 
-  /** Returns a checkpoint, or undefined if the log itself has the whole state. */
-  async #findState(loader: CheckpointLoader, isTrimmed: boolean, attemptsMax: number): Promise<Loaded | undefined> {
-    const loaded = await loader.load(attemptsMax);
-    if (!loaded && (isTrimmed || (loader.firstId > 1 && this.#start.tags.length === 0) || !(await this.#logIsComplete()))) {
-      throw new Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run " +
-        "changeagent-checkpointer, or follow the log from its oldest change", undefined, { first_id: loader.firstId });
+  /** Returns a checkpoint, the start of the current values, or neither if the log itself has the whole state. */
+  async #findState(loader: CheckpointLoader, isTrimmed: boolean, attemptsMax: number): Promise<{ loaded?: Loaded; current?: Current }> {
+    for (;;) {
+      const loaded = await loader.load(attemptsMax), hasTags = loader.selectedTags.length > 0;
+      if (loaded) return { loaded };
+      if (!isTrimmed && (hasTags || loader.firstId <= 1) && (await this.#logIsComplete())) return {};
+      if (!hasTags) break;
+      try {
+        return { current: await this.#probe() };
+      } catch (error) {
+        if (!(error instanceof ChangeagentError)) throw error;
+        if (error.code === "E_UNSUPPORTED") break;
+        if (!(error instanceof TimedOut || error instanceof NoLeader || REPAIRABLE.includes(error.code))) throw error;
+        this.#client.engine.warn("a follower is waiting:", error.message);
+        await sleep(REPAIR_PAUSE_MS, undefined, { signal: this.#closing.signal });
+      }
     }
-    return loaded;
+    throw new Truncated("E_TRUNCATED", "the log was trimmed, and there is no checkpoint to start from; run " +
+      "changeagent-checkpointer, or follow the log from its oldest change", undefined, { first_id: loader.firstId });
+  }
+
+  /** Waits until a node has built its index, and fixes the id up to which current values are read. This must precede the
+   * first value, or a key that changes in between could be missed. */
+  async #probe(): Promise<Current> {
+    const { signal } = this.#closing;
+    for (let pauses = 0; ; pauses++) {
+      const request = new Request("list", { tags: this.#start.tags, current: true, latest: true, until: 1, headers_only: true,
+        ignores_start: true, min_id: this.#client.engine.seen });
+      const page = await this.#ask(Object.assign(request, { isCall: false }), signal), next = parseCursor(page.next ?? "");
+      if (next && (page.at_end || page.scanned_to))
+        return { cursor: printCursor({ ...next, id: 0, hash: NO_HASH }), currentUntil: page.last_id ?? 0 };
+      await sleep(indexPauseMs(pauses), undefined, { signal });
+    }
   }
 
   async *#readRows({ file, cursor, id }: Loaded): Events {
@@ -206,17 +235,17 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   }
 
   /** Returns the reset event. `cursor` is where the log resumes, and is given only if no checkpoint rows follow. */
-  #beginReset(id: number, cursor: string | undefined): StateEvent {
+  #beginReset(id: number, cursor: string | undefined, current?: Current): StateEvent {
     const event = this.#deliver({ type: "reset", id });
     this.#resetMs = nowMs();
     this.#cursor = "";
-    if (cursor !== undefined) this.#continueAt(cursor);
+    if (cursor !== undefined) this.#continueAt(cursor, current);
     return event;
   }
 
-  #continueAt(cursor: string): void {
+  #continueAt(cursor: string, current?: Current): void {
     this.#cursor = cursor;
-    this.#continuation = { ...this.#start, cursor, replacesStored: true };
+    this.#continuation = { ...this.#start, cursor, replacesStored: true, ...current };
   }
 
   /** Reads a first page, and returns true if no matching change was trimmed. This must be known before a reset, which

@@ -121,7 +121,8 @@ export type WatchEvent =
   | { readonly type: "synced"; readonly id: number; readonly cursor: string; readonly stale: boolean };
 
 /** What a follower with `checkpoint` delivers. At "reset", discard your copy: the state at change `id` follows, and then all
- * later changes. The rows of a checkpoint have no hash and no cursor. */
+ * later changes. The rows of a checkpoint have no hash and no cursor. Without a checkpoint, a follower with tags (its own
+ * or its certificate's) gets the current values from a node, and no change has a cursor until the copy is complete. */
 export type StateEvent =
   | { readonly type: "reset"; readonly id: number }
   | { readonly type: "change"; readonly change: Change };

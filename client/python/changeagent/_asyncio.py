@@ -11,12 +11,13 @@ from typing import (Any, AsyncIterator, Generic, Literal, Mapping, Optional, Seq
 
 from ._async_session import AsyncSession
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
-                     check_watch, first_page, next_page, result_of)
+                     check_watch, first_page, next_page, result_of, waits_for_index)
 from ._engine import Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._mirror import AsyncMirror, Mirrors, Path, close_soon
 from ._options import find_access, find_endpoints, find_max_lag, find_timeout
+from ._replies import INDEX_PAUSE_MS
 from ._sockets import Subscription, clock_ms
 from ._watch import Watcher as WatchCore
 from .errors import Refused
@@ -117,7 +118,7 @@ class AsyncClient:
              until_time: Optional[Time] = None, at_time: Optional[Time] = None, now: bool = False, last: bool = False,
              reverse: bool = False, latest: bool = False, headers_only: bool = False, limit: int = 0,
              block: Optional[float] = None, key: Optional[str] = None,
-             prefix: Optional[str] = None) -> "AsyncChanges":
+             prefix: Optional[str] = None, current: bool = False) -> "AsyncChanges":
         """See Client.list; to be used with `async for`, or `await …page()`."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return AsyncChanges(self, check_query(given))
@@ -209,6 +210,8 @@ class AsyncChanges:
         fields: Optional[Mapping[str, Any]] = first_page(self._fields, left)
         while fields is not None:
             page, asked = await self._client._run(self._client._calls.page(fields))
+            if waits_for_index(asked, page):
+                await asyncio.sleep(INDEX_PAUSE_MS / 1000)
             for change in page.changes:
                 yield change
             if left and len(page.changes) >= left:

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import os
+import time
 import weakref
 from collections import deque
 from itertools import islice
@@ -10,7 +11,7 @@ from typing import (Any, Deque, Generic, Iterable, Iterator, Literal, Mapping, O
                     overload)
 
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
-                     check_watch, first_page, next_page, result_of)
+                     check_watch, first_page, next_page, result_of, waits_for_index)
 from ._codec import check_number, encode_body
 from ._engine import NEVER, Engine
 from ._followers import FollowerCore, Source, open_follower
@@ -18,6 +19,7 @@ from ._log import Log
 from ._loop import Started, Waiter
 from ._mirror import Mirror, Mirrors, Path
 from ._options import find_access, find_endpoints, find_max_lag, find_timeout
+from ._replies import INDEX_PAUSE_MS
 from ._session import Session
 from ._sockets import Subscription, clock_ms
 from ._updater import close_all
@@ -156,10 +158,13 @@ class Client:
              before: Optional[str] = None, until: Optional[int] = None, since_time: Optional[Time] = None,
              until_time: Optional[Time] = None, at_time: Optional[Time] = None, now: bool = False, last: bool = False,
              reverse: bool = False, latest: bool = False, headers_only: bool = False, limit: int = 0,
-             block: Optional[float] = None, key: Optional[str] = None, prefix: Optional[str] = None) -> "Changes":
+             block: Optional[float] = None, key: Optional[str] = None, prefix: Optional[str] = None,
+             current: bool = False) -> "Changes":
         """Returns, in log order, the changes that have any of `tags`, all of `all_tags` and none of `no_tags`. "acme/*"
         means all tags below acme. `key` or `prefix` also selects by key. Iterate over the result, or call its page() to
-        read a single page."""
+        read a single page.
+
+        With `current`, it returns only the changes that are still the value of their key, even if they were trimmed."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return Changes(self, check_query(given))
 
@@ -273,6 +278,8 @@ class Changes:
         fields: Optional[Mapping[str, Any]] = first_page(self._fields, left)
         while fields is not None:
             page, asked = self._client._run(self._client._calls.page(fields))
+            if waits_for_index(asked, page):
+                time.sleep(INDEX_PAUSE_MS / 1000)
             yield from page.changes
             if left and len(page.changes) >= left:
                 return
@@ -381,7 +388,10 @@ class StateFollower(_Positioned[StateEvent]):
     """A Follower that can start from a checkpoint. If it has no position, or the log was replaced or trimmed past its
     position, it delivers a Reset, then the newest change of each key from a checkpoint, and then the log. Rows of a
     checkpoint have no hash and no cursor, and the follower's cursor is empty until the last row has been delivered.
-    Raises Truncated if the log was trimmed and there is no checkpoint to start from."""
+
+    If the log was trimmed and there is no checkpoint, a follower with tags (its own or its certificate's) gets the
+    current values from a node instead. Its cursor, and that of each change, is empty until the copy is complete. A
+    follower without tags raises Truncated."""
 
 
 class Watcher(_Events[WatchEvent]):

@@ -27,6 +27,7 @@ Point = Union[int, datetime.datetime]  # the id of a change, or a time
 Expects = Union[Expect, Sequence[Expect], None]
 
 COUNT_EXACT_MAX, PAGE_LIMIT_MAX, DEADLINE_MS_MAX, REPLY_MS, ALL_MS = 99999, 10000, 60000, 500, 2000
+ID_MAX = (1 << 63) - 1
 ACKS = ("quorum", "sent", "all")
 new_tuple = tuple.__new__  # three times as fast as calling a named tuple's constructor
 TXIDS = struct.Struct("16s" * 64)
@@ -291,6 +292,8 @@ def check_query(given: Mapping[str, Any]) -> Dict[str, Any]:
         raise UsageError("%s: give only one of them" % " and ".join(starts))
     if "key" in fields and fields.get("prefix"):
         raise UsageError("key and prefix: give only one of them")
+    if fields.get("current"):
+        fields.update(current=True, latest=True, until=fields.get("until") or ID_MAX)
     return fields
 
 
@@ -313,6 +316,14 @@ def first_page(fields: Mapping[str, Any], most: int) -> Dict[str, Any]:
     """Returns the fields with `limit` set for one page. `most` is the limit for all remaining pages together, or 0 for
     no limit."""
     return {**fields, "limit": min(most or 1000, PAGE_LIMIT_MAX)}
+
+
+def waits_for_index(fields: Mapping[str, Any], page: Page) -> bool:
+    """Returns True if a page of current values has not advanced, because the node is building its index."""
+    if not fields.get("current") or page.at_end:
+        return False
+    cursor = cursor_parse(fields.get("cursor") or "")
+    return page.scanned_to <= (cursor.id if cursor else fields.get("since") or 0)
 
 
 def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]:

@@ -16,6 +16,8 @@ from .types import Write
 # These errors mean that a node could not read its data. They fail a single call, but followers and watches wait for the
 # node to repair the data.
 REPAIRABLE, REPAIR_PAUSE_MS = ("E_CORRUPT", "E_IO"), 1000
+# The first and the longest pause between requests for current values while the node builds its index.
+INDEX_PAUSE_MS, INDEX_PAUSE_MS_MAX = 50, 2000
 
 # The expected types of the fields that the library reads from replies and their changes. Other fields are not checked.
 REPLY_TYPES: Dict[str, Any] = {
@@ -27,7 +29,7 @@ REPLY_TYPES: Dict[str, Any] = {
     "verbs": list, "consumers": list, "endpoints": list, "long_endpoints": list,
     "reset": bool, "synced": bool, "resume": bytes,
     "earliest_id": int, "checkpoints": list, "wait_ms": int, "size": int, "offset": int, "data": bytes,
-    "fork_committed": bool, "encoding": str, "encoded": bytes, "decoded_size": int}
+    "fork_committed": bool, "encoding": str, "encoded": bytes, "decoded_size": int, "may_defer": bool}
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str,
@@ -40,6 +42,7 @@ REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get
 SEEN = {"put_done": "last_id", "outcome_is": "last_id", "estimate_is": "scanned_to", "head_is": "id",
         "watch_page": "id", "scan_at_is": "id"}
 KEY_FILTER = "a filter by key or prefix"
+CURRENT_VALUES = ("current values by tag", "1.3.0")
 NEWER_FEATURES = {"watch_keys": "watch", "scan_at": "reading at a point in the past", "key_history": "history",
                   "list": KEY_FILTER, "estimate": KEY_FILTER}
 
@@ -117,18 +120,21 @@ def highest_id(reply: Reply) -> int:
 
 def is_from_older_node(request: Request, reply: Reply) -> bool:
     """Returns True if the node is too old for the request: it does not know the request type, or it ignored the key
-    filter and therefore did not echo it."""
+    filter or `current`, and therefore did not echo it. A node that knows `current` never answers it with
+    E_TRUNCATED."""
+    if reply.get("error") == "E_TRUNCATED":
+        return bool(request.fields.get("current"))
     if reply["verb"] == "failed":
         return reply.get("error") == "E_UNKNOWN_VERB" and request.verb in NEWER_FEATURES
     return request.verb in ("list", "estimate") and any(
-        request.fields.get(name) and reply.get(name) != request.fields[name] for name in ("key", "prefix"))
+        request.fields.get(name) and reply.get(name) != request.fields[name] for name in ("key", "prefix", "current"))
 
 
 def upgrade_needed(request: Request, is_retryable: bool) -> Reply:
     """Returns the E_UNSUPPORTED failure that replaces the reply of a node that is too old."""
+    needs = CURRENT_VALUES if request.fields.get("current") else (NEWER_FEATURES[request.verb], "0.3.0")
     return {"error": "E_UNSUPPORTED", "retryable": is_retryable,
-            "detail": "no node that replied supports %s; upgrade the servers to 0.3.0 or later"
-                      % NEWER_FEATURES[request.verb]}
+            "detail": "no node that replied supports %s; upgrade the servers to %s or later" % needs}
 
 
 def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) -> bool:

@@ -1,0 +1,183 @@
+"""The followers of each library get their state from current values, and defer their positions while they are idle."""
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import msgpack
+import zmq
+from kit.backups import restore_in_place
+from kit.changes import deletion, write, write_many
+from kit.commands import CHANGEAGENT, cli
+from kit.consumers import consumer_rows, place, report_many
+from kit.credentials import Client, start_keyed_nodes
+from kit.forks import LANGUAGES, open_followers, take
+from kit.harness import check, run_tool, wait_for, wait_leader
+from kit.nodes import one_node, wait_level
+from kit.releases import LEVELS, VERSION_1_2, older_programs, start_with
+from kit.retention import trim_with_noise, wait_first_id
+
+
+def value(key, data, tag="shop/x"):
+    return {"key": key, "tags": [tag], "data": data}
+
+
+def positions(node, prefix=""):
+    return {row["name"]: row.get("position", 0) for row in consumer_rows(node) if row["name"].startswith(prefix)}
+
+
+def follow(drivers, prefix, **options):
+    """Starts a consumer in each library, which is named after its language."""
+    for language, driver in drivers.items():
+        driver.call("unfollow")
+        driver.call("follow", consumer=prefix + language, **options)
+
+
+def open_tenant(sandbox, node, name, **more):
+    credentials = node.keyed.authority.file(name)
+    return open_followers(sandbox, [node], 0, {"endpoints": [node.keyed.api], "credentials": credentials, **more})
+
+
+def events_of(reply):
+    return ["reset" if "reset" in row else bytes.fromhex(row["data"]).decode() for row in reply.get("rows", ())]
+
+
+def check_events(drivers, *events, has_cursor):
+    for language, reply in take(drivers, len(events)).items():
+        check(events_of(reply) == list(events) and bool(reply["cursor"]) == has_cursor, "%s: %r" % (language, reply))
+        check(has_cursor or not any(row.get("cursor") for row in reply["rows"]), "%s: %r" % (language, reply))
+        drivers[language].call("ack")
+
+
+def test_a_tenant_gets_its_state_from_a_trimmed_log(sandbox):
+    authority, (node,) = start_keyed_nodes(sandbox, 1)
+    for name in "shop", "late":
+        authority.client(name, read=[name + "/*"])
+    drivers = open_tenant(sandbox, node, "shop")
+    write(node, value("a", "old"))
+    follow(drivers, "shop.", checkpoint=True)
+    check_events(drivers, "reset", "old", has_cursor=True)
+    follow(drivers, "shop.", checkpoint=True)
+    check(positions(node) == {"shop." + language: 1 for language in LANGUAGES}, repr(positions(node)))
+    write(node, value("a", "a1"), value("gone", "x"), value("other", "x", "other/x"), value("b", "b"))
+    trim_with_noise(node, write(node, deletion("gone", tags=["shop/x"])))
+    for language, driver in drivers.items():
+        check(events_of(driver.call("list", current=True)) == ["a1", "b"], "%s lists other values" % language)
+
+    check_events(drivers, "reset", "a1", has_cursor=False)
+    follow(drivers, "shop.", checkpoint=True)
+    check(not positions(node), "an incomplete copy has a position: %r" % positions(node))
+    check_events(drivers, "reset", has_cursor=False)
+    write(node, value("c", "c"))
+    last = write(node, value("a", "a2"))  # so the current values lack this key
+    check_events(drivers, "b", "c", has_cursor=False)
+    check(not positions(node), "an incomplete copy has a position: %r" % positions(node))
+    check_events(drivers, "a2", has_cursor=True)
+    follow(drivers, "shop.", checkpoint=True)
+    check(positions(node) == {"shop." + language: last for language in LANGUAGES}, repr(positions(node)))
+
+    write(node, value("d", "first", "late/x"), value("d", "second", "late/x"))
+    drivers = open_tenant(sandbox, node, "late")
+    follow(drivers, "late.", checkpoint=True)
+    check_events(drivers, "reset", "first", "second", has_cursor=True)  # the log has all changes of this tenant
+
+
+def test_a_restore_resets_an_incomplete_copy_again(sandbox):
+    node, backup = one_node(sandbox), os.path.join(sandbox.dir, "backup")
+    trim_with_noise(node, write(node, value("a", "a"), value("b", "b"), value("c", "c")))
+    drivers = open_followers(sandbox, [node], 0, tags=["shop/*"], checkpoint=True)
+    check_events(drivers, "reset", has_cursor=False)
+    check(run_tool(node, "node", "backup", backup)[0] == 0, "a backup")
+    write(node, value("c", "lost"))
+    check_events(drivers, "a", "b", has_cursor=False)
+    restore_in_place(sandbox, node, backup)
+    check_events(drivers, "reset", "a", "b", "c", has_cursor=False)
+
+
+def test_only_newer_nodes_are_asked_for_current_values(sandbox):
+    old, other = nodes = sandbox.cluster(2, start=False).nodes
+    start_with(older_programs(VERSION_1_2), nodes)
+    wait_level(wait_leader(nodes), LEVELS[VERSION_1_2])
+    write(old, value("a", "old"))
+    for language in LANGUAGES:
+        place(old, language, 1)
+    trim_with_noise(old, write(old, value("a", "a"), value("b", "b")))
+    wait_first_id(nodes, lambda first: first > 3, "a trim at both nodes")
+    drivers = open_followers(sandbox, nodes, 0)
+    follow(drivers, "", tags=["shop/x"], checkpoint=True)
+    for language, reply in take(drivers, 1).items():
+        check(reply.get("name") == "E_TRUNCATED" and "no checkpoint" in reply["detail"] and not reply["rows"],
+              "%s: %r" % (language, reply))
+        reply = drivers[language].call("list", tags=["shop/x"], current=True)
+        check(reply.get("name") == "E_UNSUPPORTED" and "1.3.0" in reply["detail"], "%s: %r" % (language, reply))
+    check(positions(old) == dict.fromkeys(LANGUAGES, 1), "a position is lost: %r" % positions(old))
+
+    other.kill()
+    other.start()
+    wait_leader(nodes)
+    follow(drivers, "", tags=["shop/x"], checkpoint=True)
+    check_events(drivers, "reset", "a", "b", has_cursor=False)
+    write(old, value("c", "c"))
+    check_events(drivers, "c", has_cursor=True)
+
+
+def start_idle_tenants(node, count):
+    """Returns the connections of tenants that each have a long poll and a stored position."""
+    names, sockets = ["idle%d" % number for number in range(count)], []
+    report_many(node, names, position=0)
+    for name in names:
+        cli("authority", "sign", node.keyed.authority.dir, "client", name, "--read", name + "/*")
+        client = Client(node.keyed, name)
+        sockets.append(client.connect(zmq.DEALER, node.keyed.api))
+        sockets[-1].send(msgpack.packb({"verb": "hello", "certificate": client.fields["certificate"]}))
+        sockets[-1].recv()
+        sockets[-1].send(msgpack.packb({"verb": "list", "now": True, "block_ms": 60000, "can_defer": True}))
+    return sockets
+
+
+def run_until(groups, what, test):
+    """Lets the followers of all groups run until `test` accepts the lowest id in their cursors."""
+    drivers = [driver for group in groups for driver in group.values()]
+
+    def step():
+        replies = list(pool.map(lambda driver: driver.call("take", count=0, ms=100), drivers))
+        check(all(reply["result"] == "ok" for reply in replies), repr(replies))
+        return test(min(int(reply["cursor"].split(".")[3]) if reply["cursor"] else 0 for reply in replies))
+    with ThreadPoolExecutor(len(drivers)) as pool:
+        wait_for(what, step)
+
+
+def test_idle_tenants_defer_their_positions(sandbox):
+    authority, (node,) = start_keyed_nodes(sandbox, 1)
+    authority.client("shop", read=["shop/*"])
+    groups = idle, held = [open_tenant(sandbox, node, "shop", timeout_ms=2000) for _ in range(2)]  # polls take 1 s
+    sockets = start_idle_tenants(node, 51)
+
+    def wait_stored(prefix, id):
+        wanted = {prefix + language: id for language in LANGUAGES}
+        run_until(groups, "%s to store %d" % (prefix, id), lambda at: at >= id and positions(node, prefix) == wanted)
+
+    def check_deferred():
+        """Followers with a hold store two positions in turn, so the others have had time for one."""
+        stored = positions(node, "shop.idle.")
+        for _ in range(2):
+            last = write_many(node, 1, "other")
+            wait_stored("shop.held.", last)
+        check(positions(node, "shop.idle.") == stored, "%r became %r" % (stored, positions(node, "shop.idle.")))
+        return last
+
+    first = write_many(node, 100, "other")
+    follow(idle, "shop.idle.")
+    follow(held, "shop.held.", hold_s=600)
+    wait_stored("shop.idle.", first)
+    wait_stored("shop.held.", first)
+    last = check_deferred()
+    follow(idle, "shop.idle.")
+    check(set(positions(node, "shop.idle.").values()) == {last}, "after a close: %r" % positions(node, "shop.idle."))
+    follow(held, "shop.held.")  # the stored rows keep the hold
+    wait_stored("shop.idle.", write(node, value("a", "a")))
+    last = check_deferred()
+    rollout = sandbox.run([CHANGEAGENT, "rollout", str(last), "--consumers", "shop.*", "--wait", "1m", "-e",
+                           node.places()["api"]])
+    run_until(groups, "the end of the rollout", lambda _: rollout.poll() is not None)
+    check(rollout.returncode == 0, "the rollout failed: %r" % positions(node, "shop."))
+    for socket in sockets:
+        socket.close()
