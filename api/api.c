@@ -254,6 +254,7 @@ static void on_expire(void *owner)
     interest_lower(api);
     listeners_expire(api);
     presence_tick(&api->presence, api_now_ms(api));
+    position_calls_tick(api);
     requesters_ask_members(api);
 }
 

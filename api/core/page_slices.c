@@ -84,6 +84,7 @@ void page_slices_add(struct page_slices *slices, const struct message_read *read
     page->count += slice->count;
     page->first_id = slice->first_id;
     page->by_key = slice->by_key;
+    page->current = slice->current;
     page->is_late = slice->is_late;
     slices->has_slice = true;
 }

@@ -12,6 +12,7 @@
 #include "api/core/apply_lag.h"
 #include "api/core/auth.h"
 #include "api/core/catch_up.h"
+#include "api/core/deferral.h"
 #include "api/core/feed.h"
 #include "api/core/pending_reads.h"
 #include "api/core/pending_writes.h"
@@ -217,6 +218,7 @@ struct api {
     struct stream_limits stream_limits;
     struct pending_reads pending_reads;
     struct presence presence;
+    struct deferral deferral;
     struct recent_changes recent_changes;
     uint64_t watched_until_ms; /* `recent_changes` is updated until this time */
     struct value_cache value_cache;

@@ -46,6 +46,7 @@ void consumers_fill_query(struct api *api, struct pending_read *pending, struct 
         .reads_all_keys = limits == NULL || limits->read.all,
         .applied_index = api->state.applied_index,
         .now = expiry_time(api),
+        .passive = pending->query.is_passive,
     };
     if (limits != NULL)
         read->prefixes = limits->read_keys.list;
@@ -58,6 +59,9 @@ static void answer(struct api *api, enum message_type verb,
     struct span rows = answer_rows(read->count, read->rows, &api->texts);
     const struct node_state *state = &api->state;
     uint64_t last_id = max_u64(read->last_id, state->last_id);
+    bool is_settling =
+        read->may_have_deferred && deferral_is_settling(&api->deferral, api_now_ms(api));
+    api->deferral.is_asked |= read->may_have_deferred;
     if (verb == MESSAGE_CONSUMERS) {
         *out = (struct message){.type = MESSAGE_CONSUMERS_ARE};
         out->consumers_are =
@@ -65,7 +69,7 @@ static void answer(struct api *api, enum message_type verb,
     } else {
         *out = (struct message){.type = MESSAGE_CONSUMER_PAGE_IS};
         out->consumer_page_is = (struct message_consumer_page_is){
-            rows, read->at_end, state->first_id, last_id, state->ts};
+            rows, read->at_end, state->first_id, last_id, state->ts, is_settling};
     }
 }
 

@@ -258,6 +258,10 @@ void reads_request(struct api *api, const struct frontend_route *route,
     const struct certificate *limits = requesters_limits(api, route);
     if (refusal.err == ERR_NONE && limits != NULL)
         refusal = auth_narrow(limits, &query, api->auth_detail);
+    if (refusal.err == ERR_NONE && query.read.current && query.read.tags.count == 0)
+        refusal = REFUSED(ERR_BAD_REQUEST, "current: needs tags; for all keys, use scan");
+    query.can_defer = message->type == MESSAGE_LIST && message->list.can_defer && limits != NULL &&
+                      !limits->read.all;
     if (refusal.err != ERR_NONE)
         reply_error(api, route, message->request, refusal.err, refusal.detail);
     else
@@ -364,6 +368,8 @@ static void build_page_reply(struct api *api, const struct pending_read *pending
         reply->list_is.cpu_us = pending->used_us;
     if (reply->type == MESSAGE_LIST_IS)
         echo_key(&pending->query.read, page->by_key, &reply->list_is.key, &reply->list_is.prefix);
+    if (reply->type == MESSAGE_LIST_IS && pending->query.can_defer)
+        reply->list_is.may_defer = deferral_is_allowed(&api->deferral, api_now_ms(api));
     checkpoints_offer(api, &pending->query.read, reply);
 }
 

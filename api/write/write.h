@@ -90,4 +90,8 @@ bool ack_all_add(struct api *api, const struct write_waiter *waiter, const struc
  * admin_members.c. */
 link_handler ack_all_on_members;
 
+/* ---- position_calls.c ------------------------------------------------------------------------ */
+
+void position_calls_tick(struct api *api);
+
 #endif

@@ -250,6 +250,8 @@ void writes_on_effect(struct api *api, const struct effect *effect)
         answer_ended(api, effect);
         return;
     }
+    if (effect->err == ERR_ABORTED)
+        deferral_on_aborted(&api->deferral, effect->txid, api_now_ms(api));
     answer_abort(api, effect);
     struct pending_write *write =
         pending_writes_find(&api->pending_writes, effect->txid, effect->scope);

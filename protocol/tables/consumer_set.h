@@ -19,6 +19,8 @@ enum {
     /* A watcher counts as silent if no node has heard from it for this long. */
     PRESENCE_SILENT_MS = 30000,
     CONSUMER_DETAIL_MAX = 200,
+    /* Followers defer their positions only if more tenants than this wait at their node. */
+    CONSUMER_DEFERRAL_COUNT = 50,
 };
 
 /* These values are stored on disk. */

@@ -5,6 +5,7 @@
 #include "storage/file/file_path.h"
 #include "storage/file/joined_io.h"
 #include "storage/file/pragma.h"
+#include "storage/file/scratch_io.h"
 #include "storage/file/store_error.h"
 
 #include <assert.h>
@@ -254,6 +255,15 @@ enum err store_open_blank(struct store *store, const char *path)
 {
     TRY(open_file(store, path, path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, NULL, NULL));
     return store_run(store, "PRAGMA synchronous = OFF");
+}
+
+enum err store_open_scratch(struct store *store, const char *path)
+{
+    static_assert(SCRATCH_PAGE_BYTES == 4096, "the SQL below names the size");
+    TRY(open_file(store, path, path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, scratch_io_vfs(),
+                  NULL));
+    return store_run(store, "PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY;"
+                            "PRAGMA temp_store = MEMORY; PRAGMA cache_size = -16384; BEGIN");
 }
 
 void store_close(struct store *store)

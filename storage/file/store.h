@@ -43,6 +43,9 @@ MUST_USE enum err store_open_sealed(struct store *store, const char *path,
 /* Creates an empty file as the target of a copy (store_copy.h), which also syncs it. */
 MUST_USE enum err store_open_blank(struct store *store, const char *path);
 
+/* Creates a temporary database (scratch_io.h), and begins its only transaction. */
+MUST_USE enum err store_open_scratch(struct store *store, const char *path);
+
 /* Rolls back an open transaction. The -wal of a writer stays beside the file. */
 void store_close(struct store *store);
 

@@ -137,6 +137,14 @@ enum err collection_find(const struct collection *collection, struct state_keys 
     return state_keys_read(keys, key, row);
 }
 
+enum err collection_decode(const struct state_key *row, struct change *change)
+{
+    struct span bytes = row->row, hash;
+    uint64_t id, ts;
+    (void)value_ref_take(&bytes);
+    return change_row_decode(bytes, &id, &ts, &hash, change) == ERR_NONE ? ERR_NONE : ERR_CORRUPT;
+}
+
 /* ---- a page of keys -------------------------------------------------------------------------- */
 
 /* Merges the sorted keys in memory with a walk through those of state.db. */

@@ -64,6 +64,9 @@ void collection_swap(struct collection *one, struct collection *other);
 MUST_USE enum err collection_find(const struct collection *collection, struct state_keys *keys,
                                   struct span key, struct state_key *row);
 
+/* Decodes a row as it is stored. The change borrows from it, and may lack its data. ERR_CORRUPT. */
+MUST_USE enum err collection_decode(const struct state_key *row, struct change *change);
+
 /* A page of keys in the order of their bytes. */
 struct collection_page {
     /* set by the caller */

@@ -17,6 +17,7 @@ struct listing {
     struct consumer_expiry expiry;
     struct table_context log;
     struct bytes rows;
+    bool has_late_follower; /* one that is listed as behind has no hold, so it can defer */
     struct message_consumer_page_read *reply;
 };
 
@@ -112,6 +113,8 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
             TRY(decide(listing, &row, &state));
         if (request->change > 0 && state == NULL)
             return listing->reply->count > 0 ? ERR_NONE : ERR_BUSY;
+        listing->has_late_follower |=
+            !row.has_prefix && row.hold_s == 0 && row.position < request->change;
         consumer_listing_encode(&listing->log, &row,
                                 consumer_expiry_lockout(&listing->expiry, &row), state,
                                 &listing->rows);
@@ -119,6 +122,14 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
     }
     listing->reply->at_end = true;
     return ERR_NONE;
+}
+
+static bool has_enough_followers_to_defer(const struct consumer_set *set)
+{
+    uint32_t count = 0;
+    for (uint32_t slot = 0; slot < set->count && count <= CONSUMER_DEFERRAL_COUNT; slot++)
+        count += !consumer_set_at(set, slot).has_prefix;
+    return count > CONSUMER_DEFERRAL_COUNT;
 }
 
 static enum err list(struct listing *listing)
@@ -134,8 +145,12 @@ static enum err list(struct listing *listing)
     listing->log = (struct table_context){.history = buffer->at.history,
                                           .parent = buffer->at.parent,
                                           .feature_level = buffer->at.settings.feature_level};
-    if (!request->is_unpaged)
-        return fill_page(listing, set);
+    if (!request->is_unpaged) {
+        TRY(fill_page(listing, set));
+        listing->reply->may_have_deferred =
+            listing->has_late_follower && !request->passive && has_enough_followers_to_defer(set);
+        return ERR_NONE;
+    }
     listing->reply->count = consumer_listing_encode_unpaged(&listing->log, set, request->owner,
                                                             request->pattern, &listing->rows);
     listing->reply->at_end =

@@ -1,0 +1,55 @@
+/* position_calls.c - counts the tenants that wait at this node, and proposes the calls for their
+ * positions (deferral.h). */
+#include "api/write/write.h"
+
+#include "api/clients/clients.h"
+#include "common/clock.h"
+#include "protocol/tables/consumer_set.h"
+
+enum { COUNT_MS = 1000 };
+
+/* Stops counting when there are enough. */
+static uint32_t count_tenants(struct api *api)
+{
+    const struct usage *found[CONSUMER_DEFERRAL_COUNT + 1];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < api->pending_reads.high && count < COUNT_OF(found); i++) {
+        const struct pending_read *pending = api->pending_reads.slots[i];
+        if (pending == NULL || pending->kind != READ_KIND_POLL || !pending->query.can_defer)
+            continue;
+        uint32_t known = 0;
+        found[count] = limits_usage(api, &pending->route);
+        while (found[known] != found[count])
+            known++;
+        count += known == count && found[count] != NULL;
+    }
+    return count;
+}
+
+/* No client waits for the call. As a pending write, it is proposed again after an election. */
+static void propose_call(struct api *api, const struct entry *call)
+{
+    struct pending_write *write;
+    if (pending_writes_add(&api->pending_aborts, call, &(struct write_waiter){0}, api_now_ms(api),
+                           &write) != ERR_NONE ||
+        write == NULL)
+        return;
+    write->waiter_count = 0;
+    if (writes_may_propose(api))
+        writes_propose(api, write);
+}
+
+void position_calls_tick(struct api *api)
+{
+    struct deferral *deferral = &api->deferral;
+    struct entry call = {.born = api->state.ts};
+    if (api_now_ms(api) >= deferral->next_count_ms) {
+        deferral->tenants = count_tenants(api);
+        deferral->next_count_ms = api_now_ms(api) + COUNT_MS;
+    }
+    if (!deferral->is_asked || api->state.settings.feature_level < SETTINGS_LEVEL_CONSUMER_SET)
+        return;
+    random_fill(call.txid, TXID_SIZE);
+    if (deferral_call(deferral, api_now_ms(api), &call))
+        propose_call(api, &call);
+}
