@@ -10,6 +10,8 @@
  *             clear(db, ca_follow_cursor(follow));
  *         if (code == CA_OK)
  *             store(db, row, ca_follow_cursor(follow));
+ *         if (code == CA_AGAIN && ca_follow_live(follow))
+ *             store(db, NULL, ca_follow_cursor(follow));
  *     }
  *
  * You provide clear() and store(). Each must update the rows and the cursor in one transaction.
@@ -32,7 +34,9 @@
  * Only the options `cursor`, `consumer`, `hold_s` and the tags may be set. A consumer with a stored
  * position resumes there, as with a cursor. The follower uses a checkpoint whose scope (a tag or
  * tag pattern) covers the requested tags. If there is no such checkpoint, it reads the log from the
- * first change; if a matching change was trimmed, it fails with CA_TRUNCATED without a reset.
+ * first change. If a matching change was trimmed, a follower with tags or with a tenant's
+ * certificate gets the current values from the node, and any other fails with CA_TRUNCATED without
+ * a reset. After current values, the first cursor may come with CA_AGAIN instead of with a row.
  * CA_AGAIN can also mean that a checkpoint file is being loaded or that the server with the file
  * does not reply; log messages distinguish these two cases. In an event loop, call ca_follow_next
  * again after ca_wait_ms, whatever ca_poll returned. */

@@ -38,7 +38,7 @@ struct args {
     bool has_since, has_until, has_count, has_max_lag_ms, has_tag_per_put, has_warm, has_changes_s,
         has_bytes_s, has_operator;
     bool lines, now, follow, all, help, verbose, linearizable, assume_yes;
-    bool reverse, headers_only, latest, removes, if_absent, raw, shows_version, new_key,
+    bool reverse, headers_only, latest, current, removes, if_absent, raw, shows_version, new_key,
         from_checkpoint, oldest;
     bool dry_run, has_retries, is_private, is_public;
     bool awaits_hosts;         /* an endpoint has its scheme: an unknown host may become known */

@@ -11,7 +11,9 @@ static void add_page(struct consumer_list *list, const struct ca_consumer_page *
     uint32_t count = list->all.count;
     struct ca_consumer_info *at = bytes_resize(list->all.at, count + page->count + 1, sizeof *at);
     memcpy(at + count, page->at, page->count * sizeof *at);
+    bool was_settling = list->all.is_settling;
     list->all = *page;
+    list->all.is_settling |= was_settling;
     list->all.at = at;
     list->all.count += count;
     bytes_append(&list->pages, page, sizeof *page);
@@ -20,7 +22,8 @@ static void add_page(struct consumer_list *list, const struct ca_consumer_page *
 enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const char *pattern,
                                 uint64_t change)
 {
-    struct ca_consumer_query query = {.pattern = pattern, .change = change};
+    struct ca_consumer_query query = {
+        .pattern = pattern, .change = change, .is_passive = list->is_passive};
     for (;;) {
         struct ca_consumer_page page;
         enum ca_code code = ca_consumer_page(ca, &query, &page);
@@ -41,6 +44,7 @@ enum ca_code consumer_list_read_at_head(struct consumer_list *list, struct ca *c
     if (code != CA_OK)
         return code;
     *head = newest.id;
+    list->is_passive = true;
     code = consumer_list_read(list, ca, pattern, newest.id);
     if (code == CA_REFUSED && strcmp(ca_last_error(ca)->name, err_name(ERR_UNSUPPORTED)) == 0) {
         consumer_list_close(list);

@@ -13,6 +13,7 @@ struct consumer_list {
     struct ca_consumer_page all;
     struct bytes pages;  /* array of struct ca_consumer_page, which own the strings */
     uint32_t enough;     /* if set, no further page is read once the list has more rows than this */
+    bool is_passive;     /* set by the caller, for monitoring; see ca_consumer_query */
     bool is_all_at_head; /* the list was read by consumer_list_read_at_head, without a pattern */
 };
 
@@ -22,8 +23,8 @@ struct consumer_list {
 enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const char *pattern,
                                 uint64_t change);
 
-/* Like consumer_list_read, with `change` set to the cluster's newest change. Stores that change's
- * id in `*head`. Also returns the errors of ca_head. */
+/* Like a passive consumer_list_read, with `change` set to the cluster's newest change. Stores that
+ * change's id in `*head`. Also returns the errors of ca_head. */
 enum ca_code consumer_list_read_at_head(struct consumer_list *list, struct ca *ca,
                                         const char *pattern, uint64_t *head);
 

@@ -51,6 +51,10 @@ static const char *find_contradiction(const struct args *args)
         return "give only one of --since, --cursor and --now";
     if (args->oldest && (args->has_since || args->since_time != NULL || has_cursor || args->now))
         return "give only one of --since, --since-time, --cursor, --oldest and --now";
+    if (args->current && (args->key != NULL || args->prefix != NULL))
+        return "--current selects by tags; for the values of a key or prefix, use get or scan";
+    if (args->current && (args->oldest || (args->has_until && args->until == 0)))
+        return "--current cannot be used with --oldest or --until 0";
     if (args->last > 0 && (args->limit > 0 || args->all))
         return "--last sets the number of changes, so it cannot be used with --limit or --all";
     return NULL;
@@ -126,7 +130,8 @@ static enum ca_code list_pages(struct ca *ca, const struct args *args, struct ca
     for (bool more = true; more;) {
         struct ca_page_info info;
         struct ca_page *page;
-        enum ca_code code = ca_list_keys(ca, &query, &filter, &page);
+        enum ca_code code = args->current ? ca_list_current(ca, &query, &page)
+                                          : ca_list_keys(ca, &query, &filter, &page);
         if (code == CA_TRUNCATED && args->oldest && query.before != NULL)
             return CA_OK; /* reading backwards has reached the oldest change */
         if (code == CA_TRUNCATED && args->oldest && skip_trimmed(ca_last_error(ca), &query))

@@ -184,6 +184,10 @@ bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args,
            read_duration(args, "--seen-within", flags->seen_within, &wait->seen_within_s);
 }
 
+/* A running follower that has deferred its position needs a few seconds to store it, so the command
+ * waits for it even without --wait. */
+enum { SETTLE_MS = 10000, SETTLE_PAUSE_MS = 250 };
+
 int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file, enum output output)
 {
     uint64_t begin_ms = clock_now_ms(), end_ms = begin_ms + wait->wait_s * 1000;
@@ -200,12 +204,15 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
         if (code == CA_OK)
             gone_machines_ignore(&states, ca, wait->pattern, wait->undone_ns);
         uint64_t now_ms = clock_now_ms();
+        if (code == CA_OK && states.list.all.is_settling && now_ms >= end_ms)
+            end_ms = max_u64(end_ms, min_u64(now_ms + SETTLE_PAUSE_MS, begin_ms + SETTLE_MS));
         bool is_over = now_ms >= end_ms;
         if (code == CA_OK && (is_over || !rollout_is_pending(&states.rollout)))
             return report(wait, &states, ca, file, output);
         if (code != CA_OK && (is_over || !error_is_temporary(ca_last_error(ca))))
             return report_error(wait, ca_last_error(ca));
-        if (code == CA_OK && !has_explained && now_ms >= begin_ms + EXPLAIN_AFTER_MS) {
+        if (code == CA_OK && !has_explained && wait->wait_s > 0 &&
+            now_ms >= begin_ms + EXPLAIN_AFTER_MS) {
             explain_wait(wait, &states);
             has_explained = true;
         }
