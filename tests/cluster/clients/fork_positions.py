@@ -13,6 +13,7 @@ from kit.files import text_of
 from kit.forks import LANGUAGES, check_next, force, open_followers, take, two_sites
 from kit.gateway import Gateway
 from kit.harness import check, tool, wait_for
+from kit.keys import trim
 from kit.metrics import scrape_until
 from kit.node_library import need_sqlite
 from kit.releases import LEVEL, LEVELS, VERSION_1_2, older_programs
@@ -131,17 +132,27 @@ def test_a_consumer_of_the_state_is_reset(sandbox, source):
     check(not marked(node) and not warned(sandbox), "a reset leaves no doubt")
 
 
+def test_a_consumer_with_tags_is_reset_to_the_current_values(sandbox):
+    node = fail_over_sleeping_consumers(sandbox)
+    trim(node)
+    drivers = start_consumers(sandbox, [node], tags=["a"], checkpoint=True)
+    check_reset(drivers)
+    check(not consumer_rows(node) and not warned(sandbox), repr(consumer_rows(node)))
+    check_next(drivers, 1, 10)
+
+
 @pytest.mark.parametrize("obstacle", ["hold", "trim", "lost store"])
 def test_a_consumer_that_cannot_be_reset_resumes_with_a_warning(sandbox, obstacle):
     node = fail_over_sleeping_consumers(sandbox, **({"hold_s": 3600} if obstacle == "hold" else {}))
     if obstacle == "trim":
-        trim_with_noise(node, 10)
+        trim(node)
     if obstacle == "lost store":
         shutil.rmtree(make_checkpoint(sandbox, node))
-    drivers = start_consumers(sandbox, [node], tags=["a"], checkpoint=True)
+    tags = [] if obstacle == "trim" else ["a"]  # with tags, it would be reset to the current values
+    drivers = start_consumers(sandbox, [node], tags=tags, checkpoint=True)
     last = write(node, {"tags": ["a"], "data": "x"})
     for language, reply in take(drivers, 1).items():
-        check([row.get("id") for row in reply["rows"]] == [last], "%s: %r" % (language, reply))
+        check([row.get("id") for row in reply["rows"]] == [last if tags else 11], "%s: %r" % (language, reply))
     check(warned(sandbox) == marked(node) == set(LANGUAGES), "%r %r" % (warned(sandbox), marked(node)))
 
 

@@ -15,9 +15,18 @@ from kit.nodes import one_node, wait_level
 from kit.releases import LEVELS, VERSION_1_2, older_programs, start_with
 from kit.retention import trim_with_noise, wait_first_id
 
+PAGE_ROWS = 2000  # a follower may read this many current values before it delivers its reset
+
 
 def value(key, data, tag="shop/x"):
     return {"key": key, "tags": [tag], "data": data}
+
+
+def fill_page(node):
+    """Returns the data of the values that it writes."""
+    for first in range(0, PAGE_ROWS, 500):
+        write(node, *(value("k%d" % number, ".") for number in range(first, first + 500)))
+    return ["."] * PAGE_ROWS
 
 
 def positions(node, prefix=""):
@@ -42,8 +51,9 @@ def events_of(reply):
 
 def check_events(drivers, *events, has_cursor):
     for language, reply in take(drivers, len(events)).items():
-        check(events_of(reply) == list(events) and bool(reply["cursor"]) == has_cursor, "%s: %r" % (language, reply))
-        check(has_cursor or not any(row.get("cursor") for row in reply["rows"]), "%s: %r" % (language, reply))
+        about = "%s: %r" % (language, {**reply, "rows": [data for data in events_of(reply) if data != "."]})
+        check(events_of(reply) == list(events) and bool(reply["cursor"]) == has_cursor, about)
+        check(has_cursor or not any(row.get("cursor") for row in reply["rows"]), "a row has a cursor in " + about)
         drivers[language].call("ack")
 
 
@@ -57,18 +67,19 @@ def test_a_tenant_gets_its_state_from_a_trimmed_log(sandbox):
     check_events(drivers, "reset", "old", has_cursor=True)
     follow(drivers, "shop.", checkpoint=True)
     check(positions(node) == {"shop." + language: 1 for language in LANGUAGES}, repr(positions(node)))
+    page = fill_page(node)
     write(node, value("a", "a1"), value("gone", "x"), value("other", "x", "other/x"), value("b", "b"))
     trim_with_noise(node, write(node, deletion("gone", tags=["shop/x"])))
     for language, driver in drivers.items():
-        check(events_of(driver.call("list", current=True)) == ["a1", "b"], "%s lists other values" % language)
+        check(events_of(driver.call("list", current=True)) == [*page, "a1", "b"], "%s lists other values" % language)
 
-    check_events(drivers, "reset", "a1", has_cursor=False)
+    check_events(drivers, "reset", *page, "a1", has_cursor=False)
     follow(drivers, "shop.", checkpoint=True)
     check(not positions(node), "an incomplete copy has a position: %r" % positions(node))
     check_events(drivers, "reset", has_cursor=False)
     write(node, value("c", "c"))
     last = write(node, value("a", "a2"))  # so the current values lack this key
-    check_events(drivers, "b", "c", has_cursor=False)
+    check_events(drivers, *page, "b", "c", has_cursor=False)
     check(not positions(node), "an incomplete copy has a position: %r" % positions(node))
     check_events(drivers, "a2", has_cursor=True)
     follow(drivers, "shop.", checkpoint=True)
@@ -82,14 +93,15 @@ def test_a_tenant_gets_its_state_from_a_trimmed_log(sandbox):
 
 def test_a_restore_resets_an_incomplete_copy_again(sandbox):
     node, backup = one_node(sandbox), os.path.join(sandbox.dir, "backup")
-    trim_with_noise(node, write(node, value("a", "a"), value("b", "b"), value("c", "c")))
+    page = fill_page(node)
+    trim_with_noise(node, write(node, value("a", "a"), value("b", "b")))
     drivers = open_followers(sandbox, [node], 0, tags=["shop/*"], checkpoint=True)
     check_events(drivers, "reset", has_cursor=False)
     check(run_tool(node, "node", "backup", backup)[0] == 0, "a backup")
-    write(node, value("c", "lost"))
-    check_events(drivers, "a", "b", has_cursor=False)
+    write(node, value("b", "lost"))
+    check_events(drivers, *page, "a", has_cursor=False)
     restore_in_place(sandbox, node, backup)
-    check_events(drivers, "reset", "a", "b", "c", has_cursor=False)
+    check_events(drivers, "reset", *page, "a", "b", has_cursor=False)
 
 
 def test_only_newer_nodes_are_asked_for_current_values(sandbox):
@@ -123,8 +135,8 @@ def start_idle_tenants(node, count):
     """Returns the connections of tenants that each have a long poll and a stored position."""
     names, sockets = ["idle%d" % number for number in range(count)], []
     report_many(node, names, position=0)
+    cli("authority", "sign", node.keyed.authority.dir, "client", *names, "--read", "idle/*")
     for name in names:
-        cli("authority", "sign", node.keyed.authority.dir, "client", name, "--read", name + "/*")
         client = Client(node.keyed, name)
         sockets.append(client.connect(zmq.DEALER, node.keyed.api))
         sockets[-1].send(msgpack.packb({"verb": "hello", "certificate": client.fields["certificate"]}))
@@ -139,7 +151,7 @@ def run_until(groups, what, test):
 
     def step():
         replies = list(pool.map(lambda driver: driver.call("take", count=0, ms=100), drivers))
-        check(all(reply["result"] == "ok" for reply in replies), repr(replies))
+        check(all(reply["result"] == "ok" for reply in replies), [reply.get("detail") for reply in replies])
         return test(min(int(reply["cursor"].split(".")[3]) if reply["cursor"] else 0 for reply in replies))
     with ThreadPoolExecutor(len(drivers)) as pool:
         wait_for(what, step)
@@ -166,13 +178,16 @@ def test_idle_tenants_defer_their_positions(sandbox):
 
     first = write_many(node, 100, "other")
     follow(idle, "shop.idle.")
-    follow(held, "shop.held.", hold_s=600)
+    for language in LANGUAGES:
+        place(node, "shop.held." + language, 0, hold_s=600)
+    follow(held, "shop.held.")
     wait_stored("shop.idle.", first)
     wait_stored("shop.held.", first)
     last = check_deferred()
+    for driver in idle.values():
+        driver.call("ack")
     follow(idle, "shop.idle.")
     check(set(positions(node, "shop.idle.").values()) == {last}, "after a close: %r" % positions(node, "shop.idle."))
-    follow(held, "shop.held.")  # the stored rows keep the hold
     wait_stored("shop.idle.", write(node, value("a", "a")))
     last = check_deferred()
     rollout = sandbox.run([CHANGEAGENT, "rollout", str(last), "--consumers", "shop.*", "--wait", "1m", "-e",
