@@ -1,4 +1,5 @@
-/* key_waiters.h - PURE: finds the waiters whose key or prefix matches a changed key.
+/* key_waiters.h - PURE: finds the waiters whose key or prefix matches a changed key. A second
+ * set does the same for tags, with paths as the prefixes.
  *
  * The time of a search depends on the length of the key, not on the number of other waiters. */
 #ifndef GATEWAY_CLUSTER_KEY_WAITERS_H
@@ -24,8 +25,8 @@ struct key_waiters {
 void key_waiters_add(struct key_waiters *waiters, struct key_waiter *waiter);
 void key_waiters_remove(struct key_waiters *waiters, struct key_waiter *waiter);
 
-/* Calls `visit` once for each waiter that matches the key. `visit` may remove that waiter. An empty
- * key matches no waiter. */
+/* Calls `visit` for each owner of a waiter that matches the key, and at most once for each such
+ * waiter. `visit` may remove all waiters of that owner. An empty key matches no waiter. */
 void key_waiters_find(struct key_waiters *waiters, struct span key,
                       void (*visit)(void *context, void *owner), void *context);
 

@@ -87,10 +87,82 @@ TEST(only_what_matches_wakes_a_consumer)
     ring_join(&ring, &consumer);
     CHECK(ring_wait(&ring, &consumer, UINT64_MAX));
     add(11, "a", 10);
-    CHECK(woken == 0 && consumer.position.id == 11); /* it need not look at this one again */
+    CHECK(woken == 0 && consumer.position.id == 10); /* it was not even touched */
     add(12, "b", 10);
-    CHECK(woken == 1 && read_some(&consumer, 9) == RING_READ && taken[0] == 12);
+    CHECK(woken == 1 && consumer.position.id == 11); /* it need not look at that one again */
+    CHECK(read_some(&consumer, 9) == RING_READ && taken[0] == 12);
     ring_leave(&ring, &consumer);
+}
+
+TEST(a_consumer_by_tag_has_reached_the_head_however_its_wait_ends)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    struct ring_position hidden = at(LOG_A, 40), restored = at(LOG_B, 90);
+    any = (struct texts){.at = {SPAN_TEXT("b/*")}, .count = 1};
+    ring_join(&ring, &consumer);
+    CHECK(ring_wait(&ring, &consumer, 100));
+    for (uint64_t id = 11; id <= 30; id++) /* more than the ring keeps */
+        add(id, "a", 1 << 20);
+    ring_advance(&ring, &hidden);
+    ring_tick(&ring, 99);
+    CHECK(woken == 0);
+    ring_tick(&ring, 100);
+    CHECK(woken == 1 && strcmp(consumer.position.cursor, hidden.cursor) == 0);
+    CHECK(read_some(&consumer, 9) == RING_AT_END && ring_wait(&ring, &consumer, 200));
+    add(41, "a", 10);
+    ring_begin(&ring, &restored, 0);
+    CHECK(woken == 2 && strcmp(consumer.position.cursor, at(LOG_A, 41).cursor) == 0);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND && ring_pause(&ring, &consumer, 0));
+    ring_tick(&ring, RING_PAUSE_MS);
+    CHECK(woken == 3 && consumer.position.id == 41); /* a pause skips nothing */
+    consumer.position = restored;
+    CHECK(ring_wait(&ring, &consumer, 300));
+    ring_end(&ring, NULL);
+    CHECK(woken == 4 && ring.tag_waiters.table.count == 0);
+    ring_leave(&ring, &consumer);
+}
+
+/* Returns the two terms that the digits of `number` select, where 0 is none. */
+static struct texts terms_of(unsigned number)
+{
+    static const char *const terms[] = {NULL, "a", "a/", "a/*", "a/b"};
+    struct texts texts = {0};
+    for (; number > 0; number /= COUNT_OF(terms))
+        if (number % COUNT_OF(terms) > 0)
+            texts.at[texts.count++] = SPAN_TEXT(terms[number % COUNT_OF(terms)]);
+    return texts;
+}
+
+TEST(the_index_wakes_exactly_the_consumers_whose_filter_matches)
+{
+    enum { PAIRS = 25, COUNT = PAIRS * PAIRS * 2 };
+    static struct texts lists[PAIRS];
+    static struct ring_consumer all[COUNT];
+    for (unsigned i = 0; i < PAIRS; i++)
+        lists[i] = terms_of(i);
+    for (unsigned i = 0; i < COUNT; i++) {
+        all[i] = consumer_at(10);
+        all[i].filter = (struct filter){&lists[i % PAIRS], &lists[i / PAIRS % PAIRS],
+                                        &lists[i / PAIRS / PAIRS]};
+        ring_join(&ring, &all[i]);
+    }
+    for (unsigned tags = 0; tags < PAIRS; tags++) {
+        struct ring_item item = {.id = 11 + tags, .tags = lists[tags], .json = SPAN_TEXT("{}")};
+        int expected = woken = 0;
+        for (unsigned i = 0; i < COUNT; i++)
+            CHECK(all[i].waits || ring_wait(&ring, &all[i], UINT64_MAX));
+        memcpy(item.cursor, at(LOG_A, item.id).cursor, sizeof item.cursor);
+        ring_add(&ring, &item);
+        for (unsigned i = 0; i < COUNT; i++) {
+            CHECK(all[i].waits != filter_matches(&all[i].filter, &item.tags));
+            CHECK(all[i].waits || (read_some(&all[i], 9) == RING_READ && taken_count == 1));
+            expected += !all[i].waits;
+        }
+        CHECK(woken == expected);
+    }
+    for (unsigned i = 0; i < COUNT; i++)
+        ring_leave(&ring, &all[i]);
+    CHECK(ring.tag_waiters.table.count == 0);
 }
 
 TEST(nobody_waits_while_there_is_news)
