@@ -29,17 +29,19 @@ struct doctor_finding {
     bool is_outage;
     /* The finding duplicates another one, and is meant only for machine-readable output. */
     bool is_repetition;
+    uint32_t combined; /* if not 0, it stands for this many findings of its kind */
 };
 
 enum { DOCTOR_FINDINGS_MAX = 128 };
 
-/* Must be zeroed before use. A finding that does not fit is dropped, but still counts toward
- * `worst`. */
+/* Must be zeroed before use. When the list is full, the most numerous kind keeps its first
+ * findings, and its other and later ones are combined into one. No kind is lost. */
 struct doctor_findings {
     struct doctor_finding at[DOCTOR_FINDINGS_MAX];
     uint32_t count;
+    uint32_t added; /* unlike `count`, this includes each finding that was combined */
     enum doctor_level worst;
-    uint32_t kind_counts[FINDING_KINDS]; /* includes the findings that did not fit */
+    uint32_t kind_counts[FINDING_KINDS]; /* `added` for each kind */
 };
 
 /* Returns "ok", "warn" or "bad". */
@@ -48,8 +50,9 @@ const char *doctor_level_name(enum doctor_level level);
 /* Writes a finding as a JSON object. */
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
 
-/* Adds a finding. The strings are copied. */
-__attribute__((format(printf, 6, 7))) void
+/* Adds a finding. The strings are copied. Returns the finding, which is valid until the next call,
+ * or NULL if it was combined with others. */
+__attribute__((format(printf, 6, 7))) struct doctor_finding *
 doctor_findings_add(struct doctor_findings *findings, enum finding_kind kind,
                     enum doctor_level level, const char *subject, const char *remedy,
                     const char *format, ...);

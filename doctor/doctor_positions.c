@@ -46,7 +46,7 @@ uint32_t doctor_judge_old_positions(const struct ca_consumer_page *consumers,
 void doctor_name_old_positions(const struct ca_consumer_page *consumers, uint32_t next,
                                struct doctor_findings *findings)
 {
-    while (consumers != NULL && next < consumers->count) {
+    while (consumers != NULL && next < consumers->count && findings->count < DOCTOR_FINDINGS_MAX) {
         SCOPED(bytes) names = {0};
         next = take_names(consumers, next, &names);
         doctor_findings_add(findings, FINDING_CONSUMER_BEFORE_FORK, DOCTOR_WARN, "consumers",

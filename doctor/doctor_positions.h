@@ -11,7 +11,7 @@
 uint32_t doctor_judge_old_positions(const struct ca_consumer_page *consumers,
                                     struct doctor_findings *findings);
 
-/* Adds findings with the remaining names, from the index `next` on. */
+/* Adds findings with the remaining names, from the index `next` on, while there is room. */
 void doctor_name_old_positions(const struct ca_consumer_page *consumers, uint32_t next,
                                struct doctor_findings *findings);
 

@@ -285,13 +285,43 @@ TEST(a_validator_that_does_not_reply_is_found)
     bytes_close(&counters);
 }
 
-TEST(more_findings_than_fit_still_count)
+TEST(sleeping_consumers_do_not_hide_a_failed_machine)
 {
-    struct doctor_findings findings = {.count = DOCTOR_FINDINGS_MAX};
+    static struct ca_consumer_info sleepers[2000];
+    static struct doctor_findings findings;
+    const struct ca_consumer_info report = {.name = "edge.a", .failure = "no", .failed_at = 8};
+    struct machine failed = {.facts.report = &report, .state = MACHINE_FAILED};
+    struct machine_group group = {"web/", 1, {[MACHINE_FAILED] = 1}};
+    const struct machine_list list = {
+        .at = &failed, .count = 1, .groups = &group, .group_count = 1};
     make_sound();
-    nodes[1].code = CA_TIMEOUT;
+    for (size_t i = 0; i < COUNT_OF(sleepers); i++)
+        sleepers[i] = consumer;
+    consumers = (struct ca_consumer_page){.at = sleepers, .count = 2000, .first_id = 8};
+    facts.machines = &list;
     doctor_judge(&facts, &findings);
-    CHECK(findings.worst == DOCTOR_BAD && findings.count == DOCTOR_FINDINGS_MAX);
+    CHECK(findings.worst == DOCTOR_BAD && findings.count == 3 + 10 + 1 + 1);
+    assert_string_equal(findings.at[12].subject, "billing");
+    assert_string_equal(findings.at[13].subject, "1990 more of this kind");
+    assert_string_equal(findings.at[13].text,
+                        "for example, billing: is at change 4, and the log begins at 8");
+    CHECK(findings.at[14].kind == FINDING_MACHINES_FAILED);
+}
+
+TEST(combined_findings_keep_every_kind_with_its_number_and_its_worst_level)
+{
+    static struct doctor_findings findings;
+    uint32_t counts[FINDING_KINDS] = {0}, bad[FINDING_KINDS] = {0};
+    for (uint32_t kind = 0; kind < FINDING_KINDS; kind++)
+        for (uint32_t i = 0; i < 200; i++)
+            doctor_findings_add(&findings, kind, i == 150 ? DOCTOR_BAD : DOCTOR_WARN, "x", "y",
+                                "%u", i);
+    for (const struct doctor_finding *at = findings.at; at < findings.at + findings.count; at++) {
+        counts[at->kind] += at->combined > 0 ? at->combined : 1;
+        bad[at->kind] += at->level == DOCTOR_BAD && strcmp(at->text, "for example, x: 150") == 0;
+    }
+    for (uint32_t kind = 0; kind < FINDING_KINDS; kind++)
+        CHECK(counts[kind] == 200 && bad[kind] == 1);
 }
 
 TEST(an_unusable_newest_checkpoint_is_found)
