@@ -7,15 +7,15 @@
 
 /* Reads a file without checking its permissions, because a TLS key is commonly shared with a group
  * of services. */
-static enum err read_text(const char *path, struct bytes *text, const char **reason)
+static enum err read_text(const char *path, size_t max, struct bytes *text, const char **reason)
 {
-    return file_read(path, TEXT_FILE_MAX, 0, text, reason) == ERR_NONE ? ERR_NONE : ERR_CONFIG;
+    return file_read(path, max, 0, text, reason) == ERR_NONE ? ERR_NONE : ERR_CONFIG;
 }
 
 enum err token_file_read_text(const char *option, const char *path, struct bytes *text)
 {
     const char *reason;
-    enum err err = read_text(path, text, &reason);
+    enum err err = read_text(path, TEXT_FILE_MAX, text, &reason);
     bytes_append(text, "", 1);
     if (err != ERR_NONE)
         fprintf(stderr, "changeagent-gateway: gateway/%s: %s: %s\n", option, path, reason);
@@ -28,7 +28,7 @@ static struct tokens *load(const char *path, char wrong[TOKENS_WRONG_MAX])
     SCOPED(bytes) text = {0};
     const char *reason;
     struct tokens *tokens = bytes_zeroed(1, sizeof *tokens);
-    enum err err = read_text(path, &text, &reason);
+    enum err err = read_text(path, TOKEN_FILE_MAX, &text, &reason);
     if (err != ERR_NONE)
         snprintf(wrong, TOKENS_WRONG_MAX, "%s", reason);
     else

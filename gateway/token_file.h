@@ -6,7 +6,7 @@
 
 #include <sys/stat.h>
 
-enum { TEXT_FILE_MAX = 4 << 20 };
+enum { TEXT_FILE_MAX = 4 << 20, TOKEN_FILE_MAX = 64 << 20 };
 
 struct token_file {
     const char *path; /* NULL if the gateway does not use tokens */

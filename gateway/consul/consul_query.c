@@ -320,10 +320,8 @@ static void retry_or_fail(struct query *query, const struct ca_error *error)
 static bool is_token_known(const struct http_request *request)
 {
     struct gateway *gateway = request->gateway;
-    bool is_known = false;
     pthread_mutex_lock(&gateway->tokens_lock);
-    for (uint32_t i = 0; i < gateway->tokens->count && !is_known; i++)
-        is_known = memcmp(gateway->tokens->at[i]->hash, request->rights->hash, HASH_SIZE) == 0;
+    bool is_known = tokens_find_hash(gateway->tokens, request->rights->hash) != NULL;
     pthread_mutex_unlock(&gateway->tokens_lock);
     return is_known;
 }

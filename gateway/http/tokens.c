@@ -200,12 +200,16 @@ static const char *read_rights(struct rights *rights, struct span line)
 
 static enum err take_line(struct tokens *tokens, struct span line, unsigned number, char *wrong)
 {
-    const char *reason = "there are more than 4096 tokens; remove some";
+    const char *reason = "there are more than 65536 tokens; remove some";
     if (tokens->count < TOKENS_MAX) {
         struct rights *rights = bytes_zeroed(1, sizeof *rights);
         rights->references = 1;
-        tokens->at[tokens->count++] = rights;
+        tokens->count++;
         reason = read_rights(rights, line);
+        if (reason == NULL && tokens_find_hash(tokens, rights->hash) == NULL)
+            hash_table_add(&tokens->table, &rights->link, SPAN(rights->hash, HASH_SIZE), rights);
+        else
+            rights_release(rights);
     }
     if (reason != NULL)
         snprintf(wrong, TOKENS_WRONG_MAX, "line %u: %s", number, reason);
@@ -226,8 +230,10 @@ enum err tokens_read(struct tokens *tokens, struct span text, char wrong[TOKENS_
 
 void tokens_close(struct tokens *tokens)
 {
-    for (uint32_t i = 0; i < tokens->count; i++)
-        rights_release(tokens->at[i]);
+    for (struct rights *rights; (rights = hash_table_oldest(&tokens->table)) != NULL;) {
+        hash_table_remove(&tokens->table, &rights->link);
+        rights_release(rights);
+    }
     tokens->count = 0;
 }
 
@@ -235,20 +241,20 @@ struct rights *tokens_find(const struct tokens *tokens, struct span token)
 {
     uint8_t hash[HASH_SIZE];
     hash_span(token, hash);
-    for (uint32_t i = 0; i < tokens->count; i++)
-        if (memcmp(tokens->at[i]->hash, hash, sizeof hash) == 0)
-            return tokens->at[i];
-    return NULL;
+    return tokens_find_hash(tokens, hash);
+}
+
+struct rights *tokens_find_hash(const struct tokens *tokens, const uint8_t hash[HASH_SIZE])
+{
+    return hash_table_find(&tokens->table, SPAN(hash, HASH_SIZE));
 }
 
 bool tokens_have(const struct tokens *tokens, const struct rights *rights)
 {
-    for (uint32_t i = 0; i < tokens->count; i++)
-        if (memcmp(tokens->at[i]->hash, rights->hash, HASH_SIZE) == 0)
-            return tokens->at[i]->is_monitor == rights->is_monitor &&
-                   span_equal(bytes_span(&tokens->at[i]->text), bytes_span(&rights->text)) &&
-                   span_equal(bytes_span(&tokens->at[i]->keys), bytes_span(&rights->keys));
-    return false;
+    const struct rights *found = tokens_find_hash(tokens, rights->hash);
+    return found != NULL && found->is_monitor == rights->is_monitor &&
+           span_equal(bytes_span(&found->text), bytes_span(&rights->text)) &&
+           span_equal(bytes_span(&found->keys), bytes_span(&rights->keys));
 }
 
 /* ---- --new-token ----------------------------------------------------------------------------- */

@@ -14,19 +14,20 @@
 #define GATEWAY_HTTP_TOKENS_H
 
 #include "common/err.h"
-#include "common/hash.h"
+#include "common/hash_table.h"
 #include "gateway/http/http_limits.h"
 #include "gateway/http/token_cpu.h"
 #include "protocol/log/terms.h"
 
-enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 384 };
+enum { TOKENS_MAX = 65536, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 384 };
 
 /* The permissions of one token, shared by all requests that use the token. After parsing, only
- * `references` and the usage counters change. */
+ * `references`, `link` and the usage counters change. */
 struct rights {
     uint32_t references;
     char name[TOKEN_NAME_MAX + 1];
     uint8_t hash[HASH_SIZE];
+    struct hash_link link; /* in the table of struct tokens */
     struct terms read, write;
     struct key_prefixes read_keys, write_keys;
     struct texts report_as; /* the consumer names under which the token may report */
@@ -88,8 +89,8 @@ void rights_hide_hash(const struct rights *rights, char *cursor);
 
 /* A zeroed struct is empty. */
 struct tokens {
-    struct rights *at[TOKENS_MAX];
-    uint32_t count;
+    struct hash_table table; /* struct rights by `hash`; of equal hashes, only the first line */
+    uint32_t count;          /* the number of lines with a token */
 };
 
 /* Parses the contents of a token file. On ERR_CONFIG, `wrong` holds the line number, the cause and
@@ -98,8 +99,10 @@ MUST_USE enum err tokens_read(struct tokens *tokens, struct span text,
                               char wrong[TOKENS_WRONG_MAX]);
 void tokens_close(struct tokens *tokens);
 
-/* Returns the permissions of a token, borrowed from `tokens`, or NULL if the token is unknown. */
+/* Returns the permissions of a token, borrowed from `tokens`, or NULL if the token is unknown. Only
+ * hashes are compared, so the time that this takes reveals nothing about a valid token. */
 struct rights *tokens_find(const struct tokens *tokens, struct span token);
+struct rights *tokens_find_hash(const struct tokens *tokens, const uint8_t hash[HASH_SIZE]);
 
 /* Returns true if `tokens` still contains the token of `rights` with the same permissions. Limits
  * are not compared. */

@@ -16,6 +16,11 @@ static enum err read_text(const char *text)
     return tokens_read(&tokens, SPAN_TEXT(text), wrong);
 }
 
+static struct rights *first(void)
+{
+    return hash_table_oldest(&tokens.table);
+}
+
 static void check_refused(const char *text, const char *sentence)
 {
     CHECK(read_text(text) == ERR_CONFIG);
@@ -50,6 +55,16 @@ TEST(a_file_as_people_write_it_is_read)
     tokens_close(&tokens);
 }
 
+TEST(the_first_line_of_a_repeated_token_counts)
+{
+    CHECK(read_text("a x - " HASH) == ERR_NONE);
+    struct rights *old = rights_acquire(first());
+    CHECK(read_text("a x - " HASH "\nb * * " HASH) == ERR_NONE && tokens_have(&tokens, old));
+    CHECK(read_text("b * * " HASH "\na x - " HASH) == ERR_NONE && !tokens_have(&tokens, old));
+    rights_release(old);
+    tokens_close(&tokens);
+}
+
 TEST(a_line_may_end_with_cr_alone)
 {
     CHECK(read_text("# who may\ra x y " HASH "\r") == ERR_NONE && tokens.count == 1);
@@ -60,7 +75,7 @@ TEST(a_line_may_end_with_cr_alone)
 TEST(rights_that_changed_are_others)
 {
     CHECK(read_text("a x,y z " HASH) == ERR_NONE);
-    struct rights *old = rights_acquire(tokens.at[0]);
+    struct rights *old = rights_acquire(first());
     CHECK(tokens_have(&tokens, old));
     CHECK(read_text("a x y,z " HASH) == ERR_NONE);
     CHECK(!tokens_have(&tokens, old));
@@ -75,9 +90,9 @@ TEST(limits_follow_the_hash_and_are_not_permissions)
                                           "stream=1", "streams=1k", "streams=18446744073709551617"};
     char text[256];
     CHECK(read_text("a x z " HASH) == ERR_NONE);
-    struct rights *old = rights_acquire(tokens.at[0]);
+    struct rights *old = rights_acquire(first());
     CHECK(read_text("a x z " HASH " writes_in_flight=7\twrites=5000 ") == ERR_NONE);
-    const uint64_t *limits = tokens.at[0]->limits.at;
+    const uint64_t *limits = first()->limits.at;
     CHECK(limits[HTTP_LIMIT_WRITES] == 5000 && limits[HTTP_LIMIT_WRITES_IN_FLIGHT] == 7);
     CHECK(limits[HTTP_LIMIT_STREAMS] == 0 && tokens_have(&tokens, old));
     rights_release(old);
@@ -104,7 +119,7 @@ TEST(mistakes_are_named_with_their_line)
 TEST(key_prefixes_follow_the_hash_and_are_permissions)
 {
     CHECK(read_text("a - - " HASH " read_keys=a%20b/ streams=3 write_keys=c/") == ERR_NONE);
-    struct rights *old = rights_acquire(tokens.at[0]);
+    struct rights *old = rights_acquire(first());
     CHECK(rights_read_keys(old, SPAN_TEXT("a b/x")) && !rights_read_keys(old, SPAN_TEXT("c/")));
     CHECK(rights_expect_prefix(old, SPAN_TEXT("c/")) && !rights_expect_prefix(old, SPAN_TEXT("c")));
     CHECK(read_text("a - - " HASH " read_keys=a%20b/ write_keys=c/") == ERR_NONE);
