@@ -79,7 +79,7 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
 /* Reads the consumers, and then uses their prefixes to look for unfinished large publishes. */
 static enum ca_code read_consumers(struct cluster_summary *summary, struct ca *ca, uint64_t head)
 {
-    struct consumer_list list = {0};
+    struct consumer_list list = {.is_passive = true};
     enum ca_code code = consumer_list_read(&list, ca, NULL, head);
     if (failed_with(ca, code, ERR_UNSUPPORTED)) {
         consumer_list_close(&list);
