@@ -312,14 +312,9 @@ __attribute__((format(printf, 2, 0))) static void log_message(void *owner, const
     log_debug("http", kv_text("text", text));
 }
 
-enum err http_server_open(struct http_server *server, struct gateway *gateway,
-                          const struct http_server_options *options)
+static enum err add_daemon(struct http_server *server)
 {
-    int fd;
-    server->gateway = gateway;
-    server->options = *options;
-    TRY(listen_socket_open(options->listen, &fd));
-    server->port = listen_socket_port(fd);
+    const struct http_server_options *options = &server->options;
     static char versions[] = "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1";
     struct MHD_OptionItem tls[] = {
         {MHD_OPTION_HTTPS_PRIORITIES, 0, versions},
@@ -330,12 +325,11 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
         {MHD_OPTION_END, 0, NULL},
     };
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
-                     (options->certificate != NULL ? MHD_USE_TLS : 0);
-    unsigned limit = admission_capacity(gateway) + SPARE_CONNECTIONS + CLOSING_CONNECTIONS;
-    server->daemon =
+                     MHD_USE_NO_LISTEN_SOCKET | (options->certificate != NULL ? MHD_USE_TLS : 0);
+    unsigned limit = server->daemons.limit;
+    struct MHD_Daemon *daemon =
         MHD_start_daemon(flags, 0, NULL, NULL, on_request, server,                       /* */
                          MHD_OPTION_EXTERNAL_LOGGER, log_message, NULL,                  /* */
-                         MHD_OPTION_LISTEN_SOCKET, fd,                                   /* */
                          MHD_OPTION_CONNECTION_LIMIT, limit,                             /* */
                          MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)KEEP_ALIVE_TIMEOUT_S,  /* */
                          MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,  /* */
@@ -345,15 +339,30 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
                          MHD_OPTION_NOTIFY_CONNECTION, on_connection, server,            /* */
                          MHD_OPTION_ARRAY, options->certificate != NULL ? tls : &tls[4], /* */
                          MHD_OPTION_END);
-    if (server->daemon != NULL)
-        return http_loop_open(&gateway->loop, server->daemon);
-    listen_socket_close(fd);
+    if (daemon != NULL)
+        return http_daemons_add(&server->daemons, daemon);
     log_error("http_failed",
               kv_text("advice", options->certificate != NULL
                                     ? "tls_cert, tls_key and tls_client_ca must be PEM files that "
                                       "belong together; set log_level to debug for details"
                                     : "set log_level to debug for details"));
     return options->certificate != NULL ? ERR_CONFIG : ERR_SYSTEM;
+}
+
+enum err http_server_open(struct http_server *server, struct gateway *gateway,
+                          const struct http_server_options *options)
+{
+    int fd;
+    uint32_t capacity = admission_capacity(gateway);
+    server->gateway = gateway;
+    server->options = *options;
+    TRY(listen_socket_open(options->listen, &fd));
+    server->port = listen_socket_port(fd);
+    TRY(http_daemons_open(&server->daemons, fd,
+                          capacity + SPARE_CONNECTIONS + CLOSING_CONNECTIONS));
+    for (uint32_t i = 0; i < HTTP_DAEMONS_MAX && i * HTTP_DAEMON_CONNECTIONS < capacity; i++)
+        TRY(add_daemon(server));
+    return http_loop_open(&gateway->loop, &server->daemons);
 }
 
 uint32_t http_server_active(const struct http_server *server)
@@ -363,9 +372,8 @@ uint32_t http_server_active(const struct http_server *server)
 
 void http_server_close(struct http_server *server)
 {
-    if (server->daemon == NULL)
+    if (server->gateway == NULL)
         return;
     http_loop_close(&server->gateway->loop);
-    MHD_stop_daemon(server->daemon);
-    server->daemon = NULL;
+    http_daemons_close(&server->daemons);
 }

@@ -5,15 +5,13 @@
 
 #include "gateway/cluster/gateway.h"
 
-struct MHD_Daemon;
-
 struct http_server_options {
     const char *listen, *prefix; /* `listen` is HOST:PORT; `prefix` is /PATH or NULL */
     const char *certificate, *key, *client_ca; /* PEM strings, or NULL if not configured */
 };
 
 struct http_server {
-    struct MHD_Daemon *daemon;
+    struct http_daemons daemons;
     struct gateway *gateway;
     struct http_server_options options;
     uint16_t port;

@@ -8,7 +8,10 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { WAIT_MAX_MS = 200, HANGUPS_MAX = 64, OWN_FDS = 3, RESUMED_PER_PASS = 8 };
+enum { WAIT_MAX_MS = 200, HANGUPS_MAX = 64, RESUMED_PER_PASS = 8 };
+
+/* The first descriptors that the loop polls. */
+enum { FD_HANGUPS, FD_RESUMED, FD_DAEMONS, FD_LISTENER, OWN_FDS };
 
 static int socket_of(const struct http_request *request)
 {
@@ -58,14 +61,14 @@ static void resume_all(struct http_loop *loop)
         if (must_defer(loop, request->rights, now_ms))
             defer(loop, request);
         else
-            MHD_resume_connection(request->connection);
+            http_daemons_resume(loop->daemons, request->connection);
     for (int i = 0; i < RESUMED_PER_PASS && (request = loop->deferred) != NULL; i++) {
         loop->deferred = request->next;
-        MHD_resume_connection(request->connection);
+        http_daemons_resume(loop->daemons, request->connection);
     }
     while ((request = loop->delayed) != NULL && request->due_us <= clock_now_us()) {
         loop->delayed = request->next;
-        MHD_resume_connection(request->connection);
+        http_daemons_resume(loop->daemons, request->connection);
     }
 }
 
@@ -84,9 +87,7 @@ static void restart_timeouts(struct http_loop *loop)
 
 static int wait_ms(struct http_loop *loop)
 {
-    MHD_UNSIGNED_LONG_LONG due_ms;
-    bool is_due = MHD_get_timeout(loop->daemon, &due_ms) == MHD_YES && due_ms < WAIT_MAX_MS;
-    due_ms = loop->deferred != NULL ? 0 : is_due ? due_ms : WAIT_MAX_MS;
+    uint64_t due_ms = loop->deferred != NULL ? 0 : http_daemons_wait_ms(loop->daemons, WAIT_MAX_MS);
     if (loop->delayed == NULL)
         return (int)due_ms;
     uint64_t now_us = clock_now_us(), due_us = loop->delayed->due_us;
@@ -98,42 +99,45 @@ static int run(void *self)
 {
     struct http_loop *loop = self;
     struct pollfd fds[OWN_FDS + LINGERING_MAX] = {
-        {loop->hangups, POLLIN, 0},
-        {queue_fd(&loop->resumed), POLLIN, 0},
-        {MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN, 0},
+        [FD_HANGUPS] = {loop->hangups, POLLIN, 0},
+        [FD_RESUMED] = {queue_fd(&loop->resumed), POLLIN, 0},
+        [FD_DAEMONS] = {loop->daemons->events, POLLIN, 0},
     };
     while (!__atomic_load_n(&loop->stops, __ATOMIC_RELAXED)) {
         nfds_t count = OWN_FDS + lingering_fds(&loop->lingering, fds + OWN_FDS);
-        if (poll(fds, count, wait_ms(loop)) > 0 && fds[0].revents != 0)
+        fds[FD_LISTENER] = (struct pollfd){http_daemons_listener(loop->daemons), POLLIN, 0};
+        if (poll(fds, count, wait_ms(loop)) > 0 && fds[FD_HANGUPS].revents != 0)
             report_hangups(loop);
+        if (fds[FD_LISTENER].revents != 0)
+            http_daemons_accept(loop->daemons);
         resume_all(loop);
         restart_timeouts(loop);
-        MHD_run(loop->daemon); /* never waits */
+        http_daemons_run(loop->daemons, fds[FD_DAEMONS].revents != 0);
         lingering_drain(&loop->lingering);
     }
     return 0;
 }
 
-enum err http_loop_open(struct http_loop *loop, struct MHD_Daemon *daemon)
+enum err http_loop_open(struct http_loop *loop, struct http_daemons *daemons)
 {
     loop->hangups = epoll_create1(EPOLL_CLOEXEC);
     if (loop->hangups < 0)
         return ERR_SYSTEM;
-    loop->daemon = daemon;
+    loop->daemons = daemons;
     TRY(queue_open(&loop->resumed, SIZE_MAX));
     return worker_start(&loop->worker, "http", run, loop);
 }
 
 void http_loop_close(struct http_loop *loop)
 {
-    if (loop->daemon == NULL)
+    if (loop->daemons == NULL)
         return;
     __atomic_store_n(&loop->stops, true, __ATOMIC_RELAXED);
     worker_join(&loop->worker);
     queue_close(&loop->resumed);
     lingering_close(&loop->lingering);
     close(loop->hangups);
-    loop->daemon = NULL;
+    loop->daemons = NULL;
 }
 
 void http_loop_resume(struct http_loop *loop, struct http_request *request)

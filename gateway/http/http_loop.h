@@ -9,14 +9,14 @@
 
 #include "common/cpu_budget.h"
 #include "common/worker.h"
+#include "gateway/http/http_daemons.h"
 #include "gateway/http/keep_alive.h"
 #include "gateway/http/lingering.h"
 
-struct MHD_Daemon;
 struct http_request;
 
 struct http_loop {
-    struct MHD_Daemon *daemon; /* NULL if the loop is not open */
+    struct http_daemons *daemons; /* NULL if the loop is not open */
     struct worker worker;
     struct lingering lingering;
     struct keep_alive keep_alive;
@@ -31,11 +31,11 @@ struct http_loop {
     bool stops;  /* accessed atomically */
 };
 
-/* Starts the thread. The daemon must use MHD_USE_EPOLL without an internal thread. Returns
- * ERR_SYSTEM if a descriptor or the thread cannot be created. */
-MUST_USE enum err http_loop_open(struct http_loop *loop, struct MHD_Daemon *daemon);
+/* Starts the thread. `daemons` is borrowed. Returns ERR_SYSTEM if a descriptor or the thread cannot
+ * be created. */
+MUST_USE enum err http_loop_open(struct http_loop *loop, struct http_daemons *daemons);
 
-/* Stops the thread, but not the libmicrohttpd daemon. Call this only when no request is
+/* Stops the thread, but not the daemons. Call this only when no request is
  * suspended. */
 void http_loop_close(struct http_loop *loop);
 

@@ -1,6 +1,7 @@
 """The gateway with many connections, and with clients that have gone."""
 import contextlib
 import os
+import resource
 import signal
 import socket
 
@@ -82,3 +83,30 @@ def test_gateway_lets_a_browser_resume_after_too_many_connections(sandbox):
     gateway.process.wait()
     gateway.start()
     check(ids_until_live(gateway, "/changes", last_event_id(text.decode())) == [missed], "after %s" % text)
+
+
+def test_streams_of_several_daemons_get_only_their_own_changes(sandbox):
+    """A daemon of libmicrohttpd gets 64 connections."""
+    node, gateway = node_and_gateway(sandbox)
+    lines = [send(gateway, "/changes?tag=t%d/*" % number, EVENTS) for number in range(150)]
+    for line in lines:
+        read_until(line, "data: {}\n\n")
+    write(node, *[{"tags": ["t%d/a" % number], "data": "end"} for number in range(len(lines))])
+    for number, line in enumerate(lines):
+        text = read_until(line, "end")
+        check(text.count("data: ") == 1 and "t%d/a" % number in text, text)
+        line.close()
+    wait_until_unused(gateway)
+
+
+def test_gateway_accepts_again_after_it_has_run_out_of_descriptors(sandbox):
+    _, gateway = node_and_gateway(sandbox)
+    pid = gateway.process.pid
+    limit = len(os.listdir("/proc/%d/fd" % pid)) + 30
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (limit, limit))
+    lines = [socket.create_connection(("127.0.0.1", gateway.port), 5) for _ in range(60)]
+    wait_for("the last descriptor", lambda: len(os.listdir("/proc/%d/fd" % pid)) >= limit)
+    with send(gateway, "/health") as waiting:
+        for line in lines:
+            line.close()
+        check(" 200 " in read_until(waiting, "\r\n\r\n"), "the connection that had to wait")
