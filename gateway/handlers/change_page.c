@@ -220,11 +220,29 @@ static bool check_block(struct http_request *request)
     return true;
 }
 
+static bool check_current(struct http_request *request, bool is_stream)
+{
+    static const enum param_name others[] = {PARAM_BLOCK,      PARAM_KEY,        PARAM_PREFIX,
+                                             PARAM_SINCE_TIME, PARAM_UNTIL_TIME, PARAM_BEFORE,
+                                             PARAM_LAST,       PARAM_REVERSE,    PARAM_OLDEST};
+    const struct params *params = &request->params;
+    if (is_stream)
+        return key_params_reject(request, PARAM_CURRENT,
+                                 "returns only pages; leave out Accept: text/event-stream");
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        if (params->number[others[i]] != 0 || params->text[others[i]].size > 0)
+            return key_params_reject(request, others[i],
+                                     "cannot be combined with current, which selects by tag, pages "
+                                     "forward by id and does not wait; leave out one of them");
+    return true;
+}
+
 enum http_next change_page_start(struct http_request *request)
 {
     bool is_stream = event_stream_is_wanted(request);
     bool follows = is_stream || request->params.number[PARAM_BLOCK] > 0;
     if (!change_query_allow(request) || !change_query_check_start(request) ||
+        (request->params.number[PARAM_CURRENT] != 0 && !check_current(request, is_stream)) ||
         (follows && !check_block(request)))
         return HTTP_REPLY;
     if (is_stream)

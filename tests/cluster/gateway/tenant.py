@@ -2,6 +2,7 @@
 import os
 
 from kit.changes import write
+from kit.files import write_file
 from kit.gateway import (EVENTS, READ_THREADS, Gateway, Stream, Tenant, body_of, ids_of, ids_until_live, new_token,
                          read_until, send, token_flags, wait_consumers)
 from kit.harness import ask_until, check, wait_for
@@ -127,3 +128,64 @@ def test_a_token_cannot_test_a_guess_of_a_change_hash(sandbox):
     right = ask_until(node.places()["api"], "head", "head_is")["cursor"]
     pages = [gateway.json("GET", "/changes?cursor=" + guess, None, south) for guess in (right, right[:-64] + "1" * 64)]
     check(pages[0] == pages[1], "%r" % pages)
+
+
+def current_keys(gateway, query="", headers=None):
+    """Reads all pages of current values, one key at a time."""
+    keys, start = [], ""
+
+    def read_page():
+        nonlocal start
+        page = gateway.json("GET", "/changes?current=true&limit=1" + query + start, None, headers)
+        keys.extend(change["key"] for change in page["changes"])
+        start = "&cursor=" + page["next"]
+        return page["atEnd"]
+    wait_for("the last page", read_page)
+    return keys
+
+
+def test_a_token_gets_only_its_current_values_after_a_trim(sandbox):
+    node, gateway, south = gateway_with_token(sandbox)
+    keys = ["south/kept", "north/kept", "south/rewritten", "south/deleted", "south/other"]
+    write(node, *[{"key": key, "tags": [key]} for key in keys], {"tags": ["south/event"]})
+    trim_with_noise(node, len(keys) + 1)
+    write(node, {"key": keys[2], "tags": [keys[2]]}, {"key": keys[3], "tags": [keys[3]], "delete": True})
+    gateway.json("GET", "/changes", None, south, 410)
+    for query, wanted in (("", ["south/kept", "south/other", "south/rewritten"]),
+                          ("&until=5&no-tag=south/other", ["south/kept"]),
+                          ("&tag=south/other&linearizable=true&block=0&last=false&prefix=", ["south/other"])):
+        found = current_keys(gateway, query, south)
+        check(found == wanted, "%s: %r" % (query, found))
+    gateway.json("GET", "/changes?current=true&tag=north/kept", None, south, 403)
+
+
+def test_gateway_of_a_tenant_needs_no_tag_for_current_values(sandbox):
+    tenant, gateway = start(sandbox)
+    write(tenant.node, dict(OWN, key="shop/1"), dict(OTHER, key="bank/1"))
+    check(current_keys(gateway) == ["shop/1"], "only its own key")
+
+
+def test_current_values_name_the_parameter_that_they_do_not_take(sandbox):
+    gateway = Gateway(sandbox, sandbox.cluster(1).nodes)
+    for other in ("block=1", "key=a", "prefix=a", "since-time=-1h", "until-time=-1h", "before=a", "last=1", "reverse=1",
+                  "oldest=1"):
+        error = gateway.json("GET", "/changes?current=1&tag=a&" + other, status=400)["error"]
+        check(error.startswith(other.partition("=")[0] + ": cannot be combined with current"), error)
+    check("only pages" in gateway.json("GET", "/changes?current=1&tag=a", None, EVENTS, 400)["error"], "a stream")
+    check("parameter tag" in gateway.json("GET", "/changes?current=1", status=400)["error"], "no tag")
+
+
+def test_the_last_of_the_most_tokens_gets_its_changes_until_it_is_removed(sandbox):
+    node = sandbox.cluster(1).nodes[0]
+    south, line = new_token("south", "--read", "south/*")
+    others = ["t%d t%d/* t%d/* %064x" % ((number,) * 4) for number in range(65535)]
+    flags = token_flags(sandbox, *others, line)
+    gateway = Gateway(sandbox, [node], *flags)
+    stream = Stream([gateway], "/changes", south)
+    stream.wait_event("live")
+    own = write(node, {"tags": ["t1/a"]}, {"tags": ["south/a", "south/b"]})
+    wait_for("the change", lambda: stream.ids == [own])
+    os.replace(write_file(flags[1] + ".new", "\n".join([*others, line, line])), flags[1])
+    wait_for("the rejection of the file", lambda: "more than 65536 tokens" in gateway.said())
+    token_flags(sandbox, others[0])
+    wait_for("the end of the stream", lambda: stream.status == 401)
