@@ -97,6 +97,7 @@ class Play:
             is_unflushed |= requests[0].get("method") == "HEAD" and paths == ["header.Content-Length"]
             # Each gateway reads the states of machines at its own times.
             is_unflushed |= requests[0].get("path", "").startswith(("/machines", "/overview", "/rollouts"))
+            is_unflushed |= "current=" in requests[0].get("path", "")  # a node may still be building its index
             if writes or not paths or not (is_slow or is_unflushed):
                 break
             time.sleep(0.25 if is_unflushed else 0)
