@@ -12,6 +12,14 @@ import zmq
 from kit.harness import PATIENCE_S, Failed, check, wait_for
 
 
+def waits_for_index(request: dict, reply: dict) -> bool:
+    """Whether this is a page of current values that has not advanced."""
+    if reply["verb"] != "list_is" or not reply.get("current"):
+        return False
+    start = int(request["cursor"].split(".")[3]) if "cursor" in request else request.get("since", 0)
+    return not reply.get("at_end") and reply.get("scanned_to", 0) <= start
+
+
 class Certificate:
     """The client protocol. A reply is a list of {verb: fields}, with one element unless the request is a batch."""
     name = "certificate"
@@ -42,9 +50,11 @@ class Certificate:
         return msgpack.unpackb(self.socket.recv_multipart()[-1])
 
     def settle(self, request, reply):
-        """Removes what depends on speed: A's own rate limits, and a write that is still in flight."""
-        while reply.get("error") == "E_QUOTA":
-            time.sleep(reply["retry_after_ms"] / 1000)
+        """Removes what depends on speed: A's own rate limits, the progress of an index, and a write in flight."""
+        deadline = time.monotonic() + PATIENCE_S
+        while reply.get("error") == "E_QUOTA" or waits_for_index(request, reply):
+            check(time.monotonic() < deadline, "%r is still answered with %r" % (request, reply))
+            time.sleep(reply.get("retry_after_ms", 20) / 1000)
             reply = self.ask(dict(request, attempt=2) if request["verb"] == "put" else request)
         reply.pop("req", None)
         if reply.get("ack") == "sent":

@@ -5,6 +5,7 @@ A_RELEASE_KEYS, A_RELEASE = [".release/flags/"], "0123456789abcdef"
 A_TAGS = ["south/a", "south/b", "south/deep/c"]
 A_TERMS = A_TAGS + ["south/*", "south/deep/*", "south/unused", "common"]
 A_KEYS = ["%s%d" % (path, number) for path in ("south/", "south/deep/", "flags/") for number in range(4)]
+A_TRIMMED_KEY = "early"  # is written once, before the trim
 A_PREFIXES = ["south/", "south/deep/", "south/1", "south/none/", "flags/", "flags/1"]
 A_CONSUMERS = ["south", "south.1", "south.2"]
 

@@ -231,6 +231,23 @@ class Play:
             request = {"method": "GET", "path": "/changes?prefix=flags/&tag=" + name, "body": "", "headers": {}}
             self.exchange(token, "changes_read", lambda *_: request, None)
 
+    def probe_current_values(self) -> None:
+        """Reads A's current values from the trimmed log, in pages of several sizes."""
+        certificate, last_id = self.accesses[0], self.worlds[0].last_id
+        for tags in ([], *([term] for term in names.A_TERMS)):
+            request = {"verb": "list", "current": True, "latest": True, "until": last_id, "tags": tags,
+                       "limit": self.chance.choice([1, 2, 1000])}
+            page, keys = {}, []
+            while not page.get("at_end"):
+                request["since"] = page.get("scanned_to", 0)
+                replies = [access.receive(access.send(request)) for access in certificate]
+                self.judge("certificate, current values", request, replies)
+                check("list_is" in replies[0][0], "A cannot read its current values: %r" % replies[0])
+                page = replies[0][0]["list_is"]
+                keys += [change["key"] for change in page.get("changes", ())]
+            check((names.A_TRIMMED_KEY in keys) == (tags in ([], ["south/a"], ["south/*"])),
+                  "the current values of %s are %s" % (tags, keys))
+
     def share_with_a(self):
         self.operator_writes({"tags": ["common"], "key": "shared", "data": "for all"})
         self.operator_writes({"tags": ["south/b", "east"], "data": "for both"})
@@ -323,6 +340,7 @@ class Play:
         self.accesses = [[kind(world) for world in self.worlds] for kind in (Certificate, Token, TenantGateway)]
         streams = [world.subscribe("south") for world in self.worlds]
         self.play_round(Neighbor.change_tables)
+        self.operator_writes({"key": names.A_TRIMMED_KEY, "tags": ["south/a"], "data": "never replaced"})
         for world in self.worlds if self.seed % 2 == 1 else ():
             world.fill_segment()  # so that the trim also deletes the index
         first_id = self.worlds[0].last_id + 1
@@ -334,6 +352,8 @@ class Play:
         self.trim(first_id)
         if definitions.HAS_KEYS:
             self.probe_trimmed_tags()
+        if "current" in self.requests["list"]:
+            self.probe_current_values()
         self.play_round(Neighbor.hold_log, Neighbor.keep_tag)
         self.ask_cached_routes()
         self.check_coverage()

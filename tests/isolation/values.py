@@ -16,6 +16,8 @@ REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "bor
             "batch": ["requests"], "node": ["action"], "hello": ["certificate"], "watch_keys": ["prefix"],
             "key_history": ["key"], "writer_name": ["writer"], "heartbeat": ["consumer", "prefix"]}
 EITHER = {"get": ("id", "key"), "scan_at": ("key", "prefix")}  # a request has exactly one of these fields
+NOT_WITH_CURRENT = {"key", "prefix", "since_time", "until_time", "at_time", "block_ms", "now", "last", "reverse",
+                    "before"}
 REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"], "tree": ["prefix"], "search": ["text", "prefix"],
                        "value_read": ["key"], "value_write": ["key", "base"], "value_delete": ["key", "base"],
                        "diff": ["from"], "rollback_plan": ["to"], "rollback": ["to", "base", "history"],
@@ -125,6 +127,8 @@ class Draw:
         if verb in EITHER:
             source = wanted if wanted in EITHER[verb] else self.one(*EITHER[verb])
             chosen = [name for name in chosen if name not in EITHER[verb]] + [source]
+        if "current" in chosen and self.chance.random() < 0.9:
+            chosen = [name for name in chosen if name == wanted or name not in NOT_WITH_CURRENT] + ["latest", "until"]
         self.chosen = chosen = list(dict.fromkeys(REQUIRED.get(verb, []) + chosen))
         fields = {name: find(FIELDS, verb, name)(self) for name in chosen}
         if "max_lag_ms" in fields:
@@ -222,7 +226,7 @@ FIELDS = {
     **each("cursor before", Draw.cursor),
     **each("all_tags no_tags", lambda draw: draw.terms(0.4)),
     **each("list.now last reverse headers_only latest exact abort unordered settle put.consumer", among(True)),
-    "keep_private": among(True),
+    **each("keep_private list.current ignores_start can_defer passive", among(True)),
     **each(" ".join("put." + flag for flag in TABLES), among(True)),
     "tags": lambda draw: draw.terms(),
     "limit": among(1, 2, 5, 1000),
