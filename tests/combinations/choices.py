@@ -8,6 +8,7 @@ import copies
 import events
 import key_events
 import programs
+import state_events
 import watchers
 import write_events
 import writers
@@ -30,9 +31,9 @@ CONSUMERS = {
     "command line": Consumer(programs.command_line, POSITIONS | {"name", "checkpoint"}, prints_positions=False),
     "follow -- CMD": Consumer(programs.command_for_each, POSITIONS | {"name"}, prints_positions=False, is_costly=True),
     "C": Consumer(programs.c_library, POSITIONS | {"name", "checkpoint"}),
-    "Python": Consumer(programs.python_library, POSITIONS | {"name"}),
-    "asyncio": Consumer(programs.asyncio_library, POSITIONS | {"name"}),
-    "Node": Consumer(programs.node_library, POSITIONS | {"name"}),
+    "Python": Consumer(programs.python_library, POSITIONS | {"name", "checkpoint"}),
+    "asyncio": Consumer(programs.asyncio_library, POSITIONS | {"name", "checkpoint"}),
+    "Node": Consumer(programs.node_library, POSITIONS | {"name", "checkpoint"}),
     "gateway events": Consumer(programs.gateway_events, POSITIONS),
 }
 
@@ -150,9 +151,12 @@ EVENTS = {
     "expiry": key_events.expiry,
     "forgotten deletions": key_events.forgotten_deletions,
     "lagging node": key_events.lagging_node,
+    "disturbed state": state_events.disturbed_state,
+    "fork in a state": state_events.fork_in_state,
 }
 FAILOVERS = {"lossless failover", "failover", "rejoined server"}
-FORKS = FAILOVERS | {"restore", "two forks"}
+STATES = {"disturbed state", "fork in a state"}
+FORKS = FAILOVERS | {"restore", "two forks", "fork in a state"}
 
 # A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
 DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
@@ -162,6 +166,7 @@ WEIGHTS = {("nodes", "one and a replica"): 0.5, **{("event", name): 5 for name i
            ("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
            ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
            ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 6,
+           ("event", "disturbed state"): 8, ("event", "fork in a state"): 4,
            **{("watcher", name): 0.7 for name in ("Python, pages of 1", "C", "sync", "sync --sqlite")},
            **{("watcher", name): 0.6 for name in ("Python, pages of 4", "command line")},
            **{("watcher", name): 0.5 for name in ("asyncio", "Node", "Python mirror", "Node mirror")},
@@ -169,7 +174,7 @@ WEIGHTS = {("nodes", "one and a replica"): 0.5, **{("event", name): 5 for name i
 
 # Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
 CONFLICTS = [
-    ("only C and the command line without a command load checkpoints", "consumer", "start",
+    ("the gateway and `follow -- CMD` load no checkpoints", "consumer", "start",
      lambda consumer, start: "checkpoint" in start and "checkpoint" not in CONSUMERS[consumer].starts),
     ("the gateway has no named consumers", "consumer", "start",
      lambda consumer, start: "name" in start and "name" not in CONSUMERS[consumer].starts),
@@ -179,6 +184,14 @@ CONFLICTS = [
      lambda credentials, name: credentials == "by key" and name not in ("a key", "a prefix")),
     ("permissions by key do not cover checkpoints", "credentials", "start",
      lambda credentials, start: credentials == "by key" and "checkpoint" in start),
+    ("only a consumer with checkpoints reads a state", "start", "event",
+     lambda start, event: event in STATES and "checkpoint" not in start),
+    ("only a consumer with checkpoints reads a state", "consumer", "event",
+     lambda consumer, event: event in STATES and "checkpoint" not in CONSUMERS[consumer].starts),
+    ("only a consumer with checkpoints reads a state", "filter", "event",
+     lambda name, event: event in STATES and FILTERS[name].is_by_key),
+    ("only a consumer with checkpoints reads a state", "credentials", "event",
+     lambda credentials, event: event in STATES and credentials == "by key"),
     ("without credentials there is no certificate", "credentials", "event",
      lambda credentials, event: credentials == "none" and event in ("renewed certificate", "new key")),
     ("a failover needs a replica, and a restore is played without one", "nodes", "event",
@@ -199,7 +212,7 @@ CONFLICTS = [
 def is_missing(product, choice):
     """Whether an older checkout lacks this choice."""
     dimension, name = choice
-    if name in FORKS - {"restore"}:
+    if name in STATES | FORKS - {"restore"}:
         return not product.has_crossings
     if dimension == "start":
         return "oldest" in name and "--oldest" not in product.follow_help
@@ -211,6 +224,9 @@ def is_missing(product, choice):
 
 
 def is_playable(product, scenario):
+    needs_sqlite = scenario.choices["consumer"] == "Node" and "checkpoint" in scenario.choices["start"]
+    if needs_sqlite and not product.node_has_sqlite:
+        return False
     chosen = [*scenario.choices.items(), *(("event", event) for event, _ in scenario.steps)]
     return not any(is_missing(product, choice) for choice in chosen)
 

@@ -13,7 +13,7 @@ let printed = "";
 function show(line) {
   const bytes = Buffer.from(JSON.stringify(line) + "\n");
   for (let sent = 0; sent < bytes.length;) sent += writeSync(1, bytes, sent);
-  printed = line.cursor;
+  printed = line.cursor ?? "";
 }
 
 // The first waits are short, so that the cursor is also examined while the follower starts.
@@ -25,8 +25,13 @@ function showCursor() {
 
 showCursor();
 try {
-  for await (const change of follower) {
-    const { id, key, tags, cursor } = change;
+  for await (const event of follower) {
+    const change = options.follow.checkpoint ? event.change : event;
+    if (!change) {
+      show({ reset: event.id });
+      continue;
+    }
+    const { id, key, tags } = change, cursor = change.cursor || follower.cursor;
     show({ id, key, tags, cursor, data: change.text(), delete: change.delete });
   }
 } catch (error) {

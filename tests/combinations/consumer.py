@@ -18,7 +18,11 @@ class Printer:
 
     def show(self, follower, change):
         self.timeout = HASTY_S if change else IDLE_S if self.cursor else min(IDLE_S, self.timeout * 1.3)
-        line = {"cursor": change.cursor if change else follower.cursor}
+        line = {"cursor": getattr(change, "cursor", "") or follower.cursor}
+        if isinstance(change, changeagent.Reset):
+            self.cursor = ""
+            print(json.dumps({"reset": change.id}), flush=True)
+            return
         if change:
             line.update(id=change.id, key=change.key, tags=list(change.tags), data=change.text(), delete=change.delete)
         if change or line["cursor"] not in ("", self.cursor):

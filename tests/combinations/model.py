@@ -103,6 +103,9 @@ class Log:
             self.changes.append(Change(self.head + 1, draft.key, tuple(sorted(tags)), draft.data, draft.delete))
             self.ttls[self.head] = draft.ttl_s
 
+    def has(self, change: Change) -> bool:
+        return 0 < change.id <= self.head and self.changes[change.id - 1] == change
+
     def inherited_tags(self, key):
         newest = self.newest_of(key, self.head)
         return () if newest.delete and newest.id <= self.forgotten_id else newest.tags

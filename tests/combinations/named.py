@@ -24,6 +24,7 @@ class Named:
         self.is_crossing = False  # unless the current process fails its check, it must report a proof
         self.may_have_failed = False  # it ran with checkpoints during the fork
         self.may_warn = False  # the current process may have started from a doubtful position
+        self.surviving_position = None  # what was stored directly after the last fork
         self.start_log = None  # the newest log when the current process started
 
     # ---- what happens to the consumer ----
@@ -35,7 +36,8 @@ class Named:
         proven_id = max(self.oracle.low, 0 if log.may_fork_earlier else log.fork_id)
         self.is_crossing = had_started and self.product.proves_positions and proven_id >= reader.first_head
         self.may_have_failed = bool(reader.process) and reader.uses_checkpoints
-        if self.world.stored_position(reader.name) is None:
+        self.surviving_position = reader.stored()
+        if self.surviving_position is None:
             self.doubt = Doubt.NONE
         else:
             self.doubt = Doubt.POSSIBLE if reader.process else Doubt.CERTAIN

@@ -27,11 +27,16 @@ class Oracle:
     The consumer's position is between `low` and `high`. They differ only until its first output after a start: a named
     consumer may repeat what followed its stored position, and `now` and `oldest` depend on the moment of the start."""
 
-    def __init__(self, log, matches, scopes, is_by_key):
+    def __init__(self, log, matches, scopes, is_by_key, reads_current):
         self.log = self.newest_log = log  # they differ while the consumer has not noticed a restore
         self.matches = matches
         self.scopes = scopes  # of the checkpoints that it can load; None if it does not use checkpoints
         self.is_by_key = is_by_key  # a node does not know the keys of trimmed changes
+        self.reads_current = reads_current  # without a checkpoint, it gets the current values of its tags
+        self.rows = None  # what it has received since a reset to current values; None from its first cursor on
+        self.rows_end = 0  # the head of the log when that reset was read
+        self.reset_count = self.row_count = 0  # for events that wait for them
+        self.abandoned = 0  # how often it has begun with the current values again, since its start
         self.low = self.high = 0
         self.done = 0  # the application has every matching change up to here
         self.last_id = 0  # of the last change that it received
@@ -51,7 +56,8 @@ class Oracle:
     def started(self, low, high, log, may_reset=False, is_oldest=False):
         self.low, self.high, self.log = low, high, log
         self.may_reset, self.is_oldest, self.follows_reset = may_reset, is_oldest, False
-        self.must_reset, self.missing_rows = self.must_reset or bool(self.missing_rows), {}
+        self.must_reset |= bool(self.missing_rows) or self.rows is not None
+        self.missing_rows, self.rows, self.abandoned = {}, None, 0
         self.first_log, self.trims_at_start = log, len(log.trims)
 
     def trimmed(self):
@@ -60,6 +66,8 @@ class Oracle:
             self.done = max(self.done, self.high)
 
     def check_stored(self, position):
+        if self.rows is not None:
+            self.complete(position, None, "the stored position")
         skipped = self.newest_log.first_match(self.matches, self.done, position)
         if skipped:
             raise Fault("stored position is too far", "it is %d, but %s was not received" % (position, brief(skipped)))
@@ -69,6 +77,9 @@ class Oracle:
     def on_change(self, change, cursor):
         if self.missing_rows:
             self.on_row(change)
+            return
+        if self.rows is not None:
+            self.on_current_row(change, cursor)
             return
         self.check_state_is_complete(brief(change))
         self.follow_history(cursor)
@@ -83,19 +94,35 @@ class Oracle:
             raise Fault("wrong cursor", "%s came with the cursor %r" % (brief(change), cursor))
         self.low = self.high = self.last_id = change.id
         self.done, self.follows_reset = max(self.done, change.id), False
-        if change.delete:
-            self.state.pop(change.key, None)
-        elif change.key:
-            self.state[change.key] = change
+        self.apply(change)
 
     def on_row(self, row):
         if self.missing_rows.get(row.key) != row:
             raise Fault("wrong state after a reset", "%s came; the state at %d lacks %s" % (
                 brief(row), self.low, sorted(self.missing_rows)))
         self.state[row.key] = self.missing_rows.pop(row.key)
+        self.row_count += 1
+
+    def on_current_row(self, row, cursor):
+        """Which values a node omits depends on the timing, so the copy is judged only as a whole."""
+        if row.id <= self.last_id:
+            raise Fault("repeated change", "%s came after change %d" % (brief(row), self.last_id))
+        if not self.matches(row) or not any(log.has(row) for log in self.newest_log.lineage()):
+            raise Fault("wrong change", "%s came among the current values" % brief(row))
+        self.rows.append(row)
+        self.last_id, self.row_count = row.id, self.row_count + 1
+        self.apply(row)
+        if cursor and parse_cursor(cursor)[1] != row.id:
+            raise Fault("wrong cursor", "%s came with the cursor %r" % (brief(row), cursor))
+        if cursor:
+            self.complete(row.id, cursor, "the first cursor")
 
     def on_position(self, position, cursor=None):
         """The consumer says that it has delivered everything up to here."""
+        if self.rows and not cursor:
+            raise Fault("no cursor after the state", "it is live at %d, but its last row had no cursor" % position)
+        if self.rows is not None:
+            self.complete(position, cursor, "the first cursor")
         self.check_state_is_complete("position %d" % position)
         self.follow_history(cursor)
         self.move(position, "position %d" % position)
@@ -108,6 +135,8 @@ class Oracle:
                 position, self.low, self.log.first_id))
         if self.missing_rows:
             self.check_state_is_complete("another reset")
+        if self.rows is not None:
+            self.abandon_rows()
         if position > self.newest_log.head:
             raise Fault("wrong state after a reset", "reset to %d, after the end of the log" % position)
         if position > self.shared_id():
@@ -116,11 +145,17 @@ class Oracle:
         self.low = self.high = self.done = self.last_id = position
         self.state, self.missing_rows = {}, self.newest_log.state(self.matches, position)
         self.may_reset, self.must_reset, self.follows_reset = False, False, True
+        is_current = self.reads_current and position == 0 and any(
+            log.first_match(self.matches, 0, log.first_id - 1) for log in self.newest_log.lineage())
+        self.rows, self.rows_end = [] if is_current else None, max(log.head for log in self.newest_log.lineage())
+        self.reset_count += 1
 
     def on_error(self, name, text, is_fresh, may_await_reset):
         """Returns if the error is justified. `is_fresh`: the consumer started without a stored position."""
         if self.missing_rows:
             self.check_state_is_complete(name)
+        if self.reads_current:
+            raise Fault("unjustified %s" % name, "it can read current values, at position %d: %s" % (self.low, text))
         if name == "E_HISTORY" and self.may_have_lost() and self.scopes is None:
             return
         if name == "E_DENIED" and self.scopes == [] and not self.follows_reset and (
@@ -158,7 +193,7 @@ class Oracle:
     def has_usable_state(self):
         """Whether a reset is certainly possible. The model does not know the checkpoints of an earlier history."""
         log = self.newest_log
-        return bool(self.scopes) and (log.first_id == 1 or any(
+        return self.reads_current or bool(self.scopes) and (log.first_id == 1 or any(
             checkpoint.scope in self.scopes and checkpoint.id + 1 >= log.first_id for checkpoint in log.checkpoints))
 
     def is_replaced(self):
@@ -170,7 +205,7 @@ class Oracle:
     def awaited(self):
         """What the consumer has yet to print, as (kind of fault, description); None if it has caught up."""
         log = self.newest_log
-        if self.missing_rows or self.must_reset:
+        if self.missing_rows or self.must_reset or self.rows is not None:
             return "incomplete state", "the rest of the state"
         if self.has_lost_change():
             return "restore not reported", "E_HISTORY or a reset"
@@ -184,6 +219,40 @@ class Oracle:
             raise Fault("wrong final state", "these keys differ: %s" % wrong)
 
     # ---- helpers ----
+
+    def apply(self, change):
+        if change.delete:
+            self.state.pop(change.key, None)
+        elif change.key:
+            self.state[change.key] = change
+
+    def abandon_rows(self):
+        """Only a trim or a new history justifies another reset before the first cursor."""
+        self.abandoned += 1
+        log = self.newest_log
+        if self.abandoned > len(log.trims) - self.trims_at_start + len(log.lineage()) - 1:
+            raise Fault("unjustified reset", "it has begun with the current values %d times" % (self.abandoned + 1))
+
+    def wrong_rows(self, log, position):
+        """Says how the copy differs from this log at this position, or returns None."""
+        if not self.last_id <= position <= log.head:
+            return "the last row is %d, and the log ends at %d" % (self.last_id, log.head)
+        wanted, received = log.state(self.matches, position), set(self.rows)
+        wrong = sorted(key for key in {*wanted, *self.state} if wanted.get(key) != self.state.get(key))
+        if wrong:
+            return "these keys differ: %s" % wrong
+        lost = next((row for row in self.rows if not log.has(row)), None)
+        missed = log.first_match(lambda each: self.matches(each) and each not in received, self.rows_end, position)
+        return lost and "%s is lost" % brief(lost) or missed and "%s was written later, and missed" % brief(missed)
+
+    def complete(self, position, cursor, what):
+        """The copy of current values must be the state at this position; without a cursor, that of any history."""
+        logs = [log for log in self.newest_log.lineage() if not cursor or log.history == parse_cursor(cursor)[0]]
+        exact = [log for log in logs if not self.wrong_rows(log, position)]
+        if not exact:
+            raise Fault("wrong current values", "at %s, %d: %s" % (what, position, self.wrong_rows(logs[0], position)))
+        self.log, self.rows, self.follows_reset = exact[0], None, False
+        self.low = self.high = self.done = position
 
     def move(self, position, what):
         skipped = self.log.first_match(self.matches, min(self.high, position), position)

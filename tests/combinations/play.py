@@ -48,6 +48,11 @@ class Play:
         reads_all = self.credentials.may_read(Draft("", (), "", False))
         return [scope for scope in dict.fromkeys((self.scope, "*")) if scope != "*" or reads_all]
 
+    def reads_current(self) -> bool:
+        """Whether the consumer can get its state from a trimmed log without a checkpoint."""
+        has_tags = "tags" in self.filter.options or self.scenario.choices["credentials"] == "tenant"
+        return "checkpoint" in self.start_words and has_tags and self.world.product.reads_current
+
     # ---- writing ----
 
     def list_targets(self):
@@ -154,7 +159,8 @@ class Play:
         self.world = World(product, sandbox, choices.NODES[chosen["nodes"]], self.credentials.client, patience_s)
         if any(event == "rejoined server" for event, _ in self.scenario.steps):
             self.world.hide_replica()
-        self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes(), self.filter.is_by_key)
+        self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes(), self.filter.is_by_key,
+                             self.reads_current())
         self.writing = Writing(self.world, choices.WRITERS[chosen["writer"]](self.world), self.note)
         if choices.VALIDATORS[chosen["validator"]]:
             self.set_validator(choices.VALIDATORS[chosen["validator"]])

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 
+from kit.files import read_text
 from kit.harness import ROOT, check, tool
 from kit.releases import level_of
 from model import KEY_PREFIX
@@ -25,6 +26,17 @@ def run(*argv, codes=(0,), **more):
     return done.stdout
 
 
+def knows_current(root: str) -> bool:
+    return any("FLAG(list, current," in read_text(path)
+               for path in glob.glob(os.path.join(root, "protocol", "**", "messages.def"), recursive=True))
+
+
+def node_has_sqlite(root: str) -> bool:
+    script = "import(process.argv[1]).then((module) => module.loadSqlite())"
+    argv = ["node", "-e", script, os.path.join(root, "build", "node", "checkpoint_file.js")]
+    return subprocess.run(argv, capture_output=True, check=False, timeout=300).returncode == 0
+
+
 class Product:
     def __init__(self, checkout, nodes, libraries, directory):
         """`nodes` replaces the checkout for the servers and the operator's commands, and `libraries` for all clients.
@@ -38,6 +50,8 @@ class Product:
         self.marks_positions = not nodes or self.level >= LEVEL_MARKS
         self.tells_fork_id = not libraries or level_of(self.root) >= LEVEL_MARKS
         self.proves_positions = self.marks_positions and self.tells_fork_id
+        self.reads_current = knows_current(nodes_root) and knows_current(self.root)
+        self.node_has_sqlite = node_has_sqlite(self.root)
         self.c_consumer = os.path.join(directory, "consumer")
         self.authority = os.path.join(directory, "ca")
         # Python would otherwise compile the library at each start.

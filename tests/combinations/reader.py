@@ -44,6 +44,16 @@ class Reader:
         kept = {name: value for name, value in self.start.items() if name in ("consumer", "checkpoint")}
         self.start = kept | position
 
+    def stored(self) -> int | None:
+        return self.world.stored_position(self.name) if self.name else None
+
+    def lose_copy(self) -> None:
+        """Makes the next start a first one."""
+        self.remember()
+        if self.stored() is not None:
+            self.world.put({"name": self.name}, consumer=True)
+        self.oracle.assume(0)
+
     def position_in_options(self):
         """Returns the position that the options ask for, and the log to which it belongs."""
         log = self.world.log
@@ -53,6 +63,15 @@ class Reader:
         if "now" in self.start:
             return log.head, log
         return log.first_id - 1 if "oldest" in self.start else self.start.get("since", 0), log
+
+    def judge_interrupted_rows(self) -> None:
+        """A position that is stored after a reset says that the copy is complete, unless a fork has brought it back."""
+        if self.oracle.rows is None or (stored := self.stored()) is None:
+            return
+        if stored == self.named.surviving_position:
+            self.oracle.rows = None
+            self.oracle.assume(stored)
+        self.oracle.check_stored(stored)
 
     def rewind_after_restore(self):
         """An id or a name does not show a restore, so the operator takes the application back to the backup."""
@@ -83,7 +102,7 @@ class Reader:
     def expect_start(self):
         """Tells the oracle where this start must continue. Returns the stored position, if there is one."""
         oracle = self.oracle
-        stored = self.world.stored_position(self.name) if self.name else None
+        stored = self.stored()
         if stored is not None:
             oracle.check_stored(stored)
             # A position that was in flight when the process ended can still be stored.
@@ -98,6 +117,7 @@ class Reader:
         return None
 
     def launch(self):
+        self.judge_interrupted_rows()
         self.rewind_after_restore()
         self.follow_advice()
         self.world.wait_applied()
@@ -153,7 +173,7 @@ class Reader:
             if self.named:
                 self.named.on_reset()
         elif "id" in line:
-            is_row = bool(oracle.missing_rows)
+            is_row = bool(oracle.missing_rows) or oracle.rows is not None
             oracle.on_change(Change.of_line(line), cursor)
             self.received += [] if is_row else [line["id"]]
         else:
@@ -233,6 +253,13 @@ class Reader:
             self.process.send_signal(signal.SIGCONT)
             self.drain()
         if not self.process:
+            self.launch()
+
+    def wake(self) -> None:
+        """Like resume(), but reads nothing."""
+        if self.process:
+            self.process.send_signal(signal.SIGCONT)
+        else:
             self.launch()
 
     def catch_up(self):

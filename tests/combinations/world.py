@@ -151,6 +151,11 @@ class World:
         self.put({setting: 0}, settings=True)
         self.log.trims.append(first_id)
 
+    def erase(self) -> None:
+        self.put({}, erase=True)
+        self.wait_all("the erasure", lambda state: state.get("first_id") == self.log.head + 1)
+        self.log.trims.append(self.log.head + 1)
+
     def forget_deletions(self):
         """Returns when all trimmed deletions are forgotten. A watch from before the last one then gets a reset."""
         last = self.log.newest(lambda change: change.delete, self.log.first_id - 1)
