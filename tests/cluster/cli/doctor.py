@@ -6,9 +6,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import restored
+from kit.changes import write
 from kit.clocks import HOUR, cluster_with_clocks, set_clock
 from kit.commands import CHANGEAGENT, check_exit, command, command_at, execute
 from kit.consul import Consul
+from kit.consumers import report, report_many
 from kit.credentials import Key
 from kit.disks import Filler, flip_in_first_put, node_on_small_disk, sealed_files
 from kit.gateway import Gateway
@@ -16,7 +18,7 @@ from kit.harness import (PATIENCE_S, Failed, Sandbox, check, has_long_form, long
                          run_tool, tool, wait_for, wait_leader)
 from kit.nodes import Paused, level_2, one_node, wait_level, wipe
 from kit.releases import older_programs, start_with
-from kit.retention import configure, put_large, wait_first_id
+from kit.retention import configure, put_large, trim_with_noise, wait_first_id
 
 PATIENCE_MS = 300  # with an endpoint that does not reply
 
@@ -252,3 +254,22 @@ def test_a_short_delay_of_storage_is_not_a_finding(sandbox):
             time.sleep(0.6)
         said = [str(report.result()) for report in reports]
     check(not any("storage process is not responding" in text for text in said), said)
+
+
+def test_sleeping_consumers_do_not_hide_a_failed_machine(sandbox):
+    node = one_node(sandbox)
+    wait_level(node, 10)
+    first = write(node, {"key": "web/a", "data": "1"})
+    report_many(node, ["tenant%d" % number for number in range(200)], position=first)
+    trim_with_noise(node, first)
+    report(node, "edge.a", prefix="web/", position=first, failure="no", failed_at=first)
+    code, rows = doctor(apis([node]))
+    table = execute(CHANGEAGENT, "-e", apis([node])[0], "doctor", "-o", "table", code=1).stdout
+    check(code == 1 and "190 more of this kind" in table and "edge.a failed" in table, table)
+    gateway = Gateway(sandbox, [node])
+
+    def has_both(findings):
+        return (is_found(findings, "bad", "190 more", "the log begins at") and
+                is_found(findings, "warn", "web/", "edge.a failed"))
+    check(has_both(rows), rows)
+    wait_for("both findings in the console", lambda: has_both(gateway.json("GET", "/overview")["findings"]))
