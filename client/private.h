@@ -119,6 +119,17 @@ bool put_is_held_up(struct ca *ca, uint64_t number, struct ca_error *reason);
  * `limit_us` of 0 requests no limit. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
+enum list_kind {
+    LIST_PLAIN,
+    LIST_WITHOUT_START, /* the caller does not use `at_start`, so the node need not search for it */
+    LIST_CURRENT,       /* as ca_list_current, but it never pauses */
+};
+
+/* Like ca_list_keys. */
+enum ca_code reads_list(struct ca *ca, const struct ca_query *query,
+                        const struct ca_key_filter *filter, enum list_kind kind,
+                        struct ca_page **page);
+
 /* Like ca_get_key. If the caller may hide the result from its own client, the node bypasses its
  * cache, so that a fast reply does not reveal that the key exists. */
 enum ca_code reads_get_key(struct ca *ca, const char *key, bool may_be_hidden,

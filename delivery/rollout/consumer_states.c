@@ -186,7 +186,7 @@ static bool may_lack(const struct ca_consumer_info *info, const char *prefix)
  * removed in the meantime, the state is left as it is. */
 static enum ca_code read_state(struct ca_consumer_info *info, struct ca *ca, uint64_t change)
 {
-    SCOPED(consumer_list) list = {0};
+    SCOPED(consumer_list) list = {.is_passive = true};
     enum ca_code code = consumer_list_read(&list, ca, info->name, change);
     for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++)
         if (strcmp(list.all.at[i].name, info->name) == 0)
@@ -208,6 +208,7 @@ enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *c
     states->has_scanned = false;
     if (requests * ROWS_PER_REQUEST > all->count) {
         consumer_list_close(&states->list);
+        states->list.is_passive = true;
         return consumer_states_open(states, ca, NULL);
     }
     enum ca_code code = ended_trials_mark(&states->list, ca, prefix);

@@ -48,7 +48,7 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
 /* Determines the states of all consumers for `change`. `states` must either be zeroed, or hold the
  * result for a later change, read without a pattern. A consumer that has a change also has all
  * earlier changes, so in a long list only the consumers that lacked the later change are read
- * again. Returns the errors of consumer_states_open. */
+ * again. The reads are passive. Returns the errors of consumer_states_open. */
 enum ca_code consumer_states_rewind(struct consumer_states *states, struct ca *ca, uint64_t change,
                                     const char *prefix);
 

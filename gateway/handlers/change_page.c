@@ -107,7 +107,8 @@ static bool wait_after(struct http_request *request, const struct ca_page_info *
 
 static bool read_page(struct http_request *request, struct reader *reader)
 {
-    struct change_query_size size = {(uint32_t)request->params.number[PARAM_LIMIT], QUERY_BYTES};
+    struct change_query_size size = {.changes = (uint32_t)request->params.number[PARAM_LIMIT],
+                                     .bytes = QUERY_BYTES};
     struct ca_error error;
     struct ca_page *page = NULL;
     struct ca_page_info info;

@@ -81,7 +81,7 @@ struct change_query {
     /* True if only the change id of `cursor` is sent to the node. The node then cannot detect that
      * the cursor is from before a restore. */
     bool is_by_id;
-    bool is_current;
+    enum list_kind kind;
 };
 
 static void fill(struct change_query *query, const struct http_request *request)
@@ -90,7 +90,8 @@ static void fill(struct change_query *query, const struct http_request *request)
     struct ca_query *out = &query->query;
     uint32_t *const counts[] = {&out->tag_count, &out->all_count, &out->no_count};
     const char *const **const lists[] = {&out->tags, &out->all_tags, &out->no_tags};
-    query->is_current = params->number[PARAM_CURRENT] != 0;
+    if (params->number[PARAM_CURRENT] != 0)
+        query->kind = LIST_CURRENT;
     *out = (struct ca_query){
         .since = params->number[PARAM_SINCE],
         .cursor = (const char *)params->text[PARAM_CURSOR].data,
@@ -189,12 +190,11 @@ static enum ca_code read_page(const struct change_query *query, const struct ca_
                               struct ca *ca, struct ca_page **page, struct ca_error *error)
 {
     struct ca_page_info info;
-    enum ca_code code = query->is_current ? ca_list_current(ca, &query->query, page)
-                                          : ca_list_keys(ca, &query->query, keys, page);
+    enum ca_code code = reads_list(ca, &query->query, keys, query->kind, page);
     if (code != CA_OK) {
         *error = *ca_last_error(ca);
         /* Only a node can reject this, because the gateway's certificate may supply the tags. */
-        if (query->is_current && query->query.tag_count == 0 &&
+        if (query->kind == LIST_CURRENT && query->query.tag_count == 0 &&
             strcmp(error->name, err_name(ERR_BAD_REQUEST)) == 0)
             return refuse(error, ERR_BAD_REQUEST,
                           "current: needs the parameter tag; for all keys, use GET /keys");
@@ -256,7 +256,7 @@ static enum ca_code read_at(const struct http_request *request, struct ca *ca, c
 {
     const struct ca_key_filter keys = {(const char *)request->params.text[PARAM_KEY].data,
                                        (const char *)request->params.text[PARAM_PREFIX].data};
-    struct change_query query = {0};
+    struct change_query query = {.kind = size.ignores_start ? LIST_WITHOUT_START : LIST_PLAIN};
     fill(&query, request);
     query.query.limit = size.changes;
     query.query.bytes = size.bytes;

@@ -10,6 +10,7 @@ enum { QUERY_BYTES = 1 << 20 };
 /* The size limits of a page. */
 struct change_query_size {
     uint32_t changes, bytes;
+    bool ignores_start; /* the caller does not use `at_start` */
 };
 
 /* Restricts the request to the tags that the token may read, unless the token's key permissions

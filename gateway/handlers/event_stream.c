@@ -113,7 +113,7 @@ static void add_page(struct http_request *request, const struct ca_page *page)
 static enum ca_code read_page(struct http_request *request, struct reader *reader,
                               struct ca_error *error)
 {
-    struct change_query_size size = {PAGE_CHANGES, EVENT_STREAM_PAGE_BYTES};
+    struct change_query_size size = {PAGE_CHANGES, EVENT_STREAM_PAGE_BYTES, .ignores_start = true};
     struct ca_page *page;
     enum ca_code code = change_query_read(request, reader, size, &page, error);
     if (code != CA_OK)

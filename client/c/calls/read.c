@@ -137,7 +137,7 @@ void client_set_tags(struct texts *texts, const char *const *tags, uint32_t coun
         texts->at[texts->count++] = client_text(tags[i]);
 }
 
-static void fill_list(struct message_list *list, const struct ca_query *query)
+static void fill_list(struct message_list *list, const struct ca_query *query, enum list_kind kind)
 {
     list->since = query->since;
     list->cursor = client_text(query->cursor);
@@ -149,19 +149,21 @@ static void fill_list(struct message_list *list, const struct ca_query *query)
     client_set_tags(&list->tags, query->tags, query->tag_count);
     client_set_tags(&list->all_tags, query->all_tags, query->all_count);
     client_set_tags(&list->no_tags, query->no_tags, query->no_count);
-    list->until = query->until;
+    list->current = kind == LIST_CURRENT;
+    list->ignores_start = kind == LIST_WITHOUT_START;
+    list->until = query->until == 0 && list->current ? INT64_MAX : query->until;
     list->since_time = query->since_time;
     list->until_time = query->until_time;
     list->at_time = query->at_time;
     list->last = query->last;
     list->reverse = query->reverse;
     list->headers_only = query->headers_only;
-    list->latest = query->latest;
+    list->latest = query->latest || list->current;
 }
 
-static enum ca_code read_list(struct ca *ca, const struct ca_query *query,
-                              const struct ca_key_filter *filter, bool is_current,
-                              struct ca_page **page)
+enum ca_code reads_list(struct ca *ca, const struct ca_query *query,
+                        const struct ca_key_filter *filter, enum list_kind kind,
+                        struct ca_page **page)
 {
     const struct ca_key_filter keys = filter != NULL ? *filter : (struct ca_key_filter){0};
     *page = NULL;
@@ -173,8 +175,7 @@ static enum ca_code read_list(struct ca *ca, const struct ca_query *query,
     struct client_request *request = requests_open(ca, MESSAGE_LIST);
     if (request == NULL)
         return client_no_memory(ca);
-    fill_list(&request->message.list, query);
-    request->message.list.current = is_current;
+    fill_list(&request->message.list, query, kind);
     request->message.list.key = client_text(keys.key);
     request->message.list.prefix = client_text(keys.prefix);
     request->message.list.min_id = ca->seen;
@@ -191,7 +192,7 @@ static enum ca_code read_list(struct ca *ca, const struct ca_query *query,
 enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
                           const struct ca_key_filter *filter, struct ca_page **page)
 {
-    return read_list(ca, query, filter, false, page);
+    return reads_list(ca, query, filter, LIST_PLAIN, page);
 }
 
 enum ca_code ca_list(struct ca *ca, const struct ca_query *query, struct ca_page **page)
@@ -212,10 +213,7 @@ static bool waits_for_index(const struct ca_page *page)
 enum ca_code ca_list_current(struct ca *ca, const struct ca_query *query, struct ca_page **page)
 {
     enum { INDEX_PAUSE_MS = 100 };
-    struct ca_query current = *query;
-    current.latest = true;
-    current.until = query->until > 0 ? query->until : INT64_MAX;
-    enum ca_code code = read_list(ca, &current, NULL, true, page);
+    enum ca_code code = reads_list(ca, query, NULL, LIST_CURRENT, page);
     if (code == CA_OK && waits_for_index(*page))
         for (uint64_t end_ms = clock_now_ms() + INDEX_PAUSE_MS; clock_now_ms() < end_ms;)
             client_poll(ca, INDEX_PAUSE_MS);
