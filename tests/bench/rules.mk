@@ -36,6 +36,14 @@ $(OUT)/tests/bench/fleet_clock.so: tests/bench/fleet_clock.c
 bench-fleet: all $(FLEET_TOOLS) $(OUT)/tests/bench/fleet_clock.so
 	@/usr/bin/python3 -B tests/bench/fleet.py --tools $(OUT)/tests/bench $(FLEET)
 
+# make bench-tenants  Measure what grows with the number of tenants, beside NATS and etcd. TENANTS=--help lists the rows. Needs root.
+$(OUT)/tests/bench/tenants_followers: %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
+	$(LINK) $^ $(LIBS) -o $@
+
+.PHONY: bench-tenants
+bench-tenants: all $(addprefix $(OUT)/tests/,bench/tenants_followers bench/rival-load cluster/load)
+	@/usr/bin/python3 -B tests/bench/tenants.py $(TENANTS)
+
 # make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
 $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 	$(LINK) $^ -lmicrohttpd -o $@
@@ -92,4 +100,4 @@ bench-targets: all node-library
 # make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
-	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so validator_server rival-load libraries/puts.o)
+	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so tenants_followers validator_server rival-load libraries/puts.o)

@@ -313,7 +313,7 @@ static void choose_mode(const char *name, const char *keys)
     srandom((unsigned)clock_now_us());
     errno = EINVAL;
     if (load.mode == COUNT_OF(names) || (load.mode != MODE_APPEND && load.keys == 0) ||
-        (load.mode >= MODE_GET && load.protocol->read == NULL) ||
+        (load.mode >= MODE_GET && load.mode != MODE_WATCH && load.protocol->read == NULL) ||
         (load.mode == MODE_PRELOAD && load.protocol->write_batch == NULL))
         die("MODE or KEYS");
 }
@@ -362,7 +362,8 @@ int main(int argc, char **argv)
     load.conn_count = (uint32_t)atoi(argv[4]);
     size_t size = (size_t)atoi(argv[5]);
     if (load.outstanding < 1 || load.outstanding > OUTSTANDING_MAX || load.conn_count < 1 ||
-        load.conn_count > CONNS_MAX || size < 1 || size > MiB(1))
+        load.conn_count > CONNS_MAX || size < 1 || size > MiB(1) ||
+        (load.mode == MODE_WATCH && load.protocol->watch == NULL && load.conn_count > 1))
         die("a number is out of its range");
     if (load.conn_count > load.outstanding)
         load.conn_count = load.outstanding;

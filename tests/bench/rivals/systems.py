@@ -87,8 +87,7 @@ class System:
         return subprocess.check_output([program, "--version"], text=True).splitlines()[0]
 
     def begin(self, load, port=None):
-        words = [LOAD, self.protocol or self.name, "127.0.0.1:%d" % (port or self.leader()), *map(str, load)]
-        return subprocess.Popen(words, stdout=subprocess.PIPE)
+        return begin_load(self.protocol or self.name, port or self.leader(), load)
 
     def run(self, load):
         return result_of(self.begin(load))
@@ -121,6 +120,10 @@ class System:
         return int(subprocess.check_output(["du", "-s", "-B1", self.base]).split()[0])
 
 
+def begin_load(protocol, port, load):
+    return subprocess.Popen([LOAD, protocol, "127.0.0.1:%d" % port, *map(str, load)], stdout=subprocess.PIPE)
+
+
 def result_of(process):
     output = process.communicate()[0]
     if process.returncode != 0:
@@ -130,10 +133,11 @@ def result_of(process):
 
 class Rival(System):
     """The subclasses have what differs between the other systems."""
+    members = 3
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
-        self.ports = [tool.free_ports(4) for _ in range(3)]
+        self.ports = [tool.free_ports(4) for _ in range(self.members)]
         self.processes = []
 
     def launch(self, number, command):
@@ -142,7 +146,7 @@ class Rival(System):
                                                    cwd=self.base, process_group=0))
 
     def start(self):
-        for number in range(3):
+        for number in range(self.members):
             self.launch(number, self.command(number))
         tool.wait_for("%s to be up" % self.name, self.is_up, every=0.1)
 
