@@ -232,7 +232,7 @@ static void answer_list(const struct node_state *state, const struct message_pag
     is->prev = print_cursor(state, page->prev_id, prev, texts->b);
     is->scanned_to = page->scanned_to;
     is->clock_error_ns = page->clock_error_ns;
-    is->current = page->current;
+    is->is_current = page->current;
     is->born = state->ts;
 }
 

@@ -14,7 +14,7 @@ from kit.harness import PATIENCE_S, Failed, check, wait_for
 
 def waits_for_index(request: dict, reply: dict) -> bool:
     """Whether this is a page of current values that has not advanced."""
-    if reply["verb"] != "list_is" or not reply.get("current"):
+    if reply["verb"] != "list_is" or not reply.get("is_current"):
         return False
     start = int(request["cursor"].split(".")[3]) if "cursor" in request else request.get("since", 0)
     return not reply.get("at_end") and reply.get("scanned_to", 0) <= start

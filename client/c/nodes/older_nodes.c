@@ -9,7 +9,7 @@ bool older_nodes_is_reply(const struct message *request, const struct message *r
         if (reply->type == MESSAGE_FAILED)
             return request->list.current && span_is(reply->failed.error, err_name(ERR_TRUNCATED));
         return reply->type == MESSAGE_LIST_IS &&
-               !(request->list.current == reply->list_is.current &&
+               !(request->list.current == reply->list_is.is_current &&
                  span_equal(request->list.key, reply->list_is.key) &&
                  span_equal(request->list.prefix, reply->list_is.prefix));
     case MESSAGE_ESTIMATE:

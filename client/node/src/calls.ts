@@ -356,7 +356,7 @@ export function toChanges(engine: Engine, rows: readonly Fields[] | undefined): 
 export function toPage(engine: Engine, page: Fields): Page {
   const lastId = page.last_id ?? 0;
   return { changes: toChanges(engine, page.changes), next: page.next ?? "", prev: page.prev ?? "", atStart: page.at_start ?? false,
-    atEnd: page.at_end ?? false, firstId: page.first_id ?? 0, lastId, scannedTo: page.scanned_to ?? (page.current ? 0 : lastId) };
+    atEnd: page.at_end ?? false, firstId: page.first_id ?? 0, lastId, scannedTo: page.scanned_to ?? (page.is_current ? 0 : lastId) };
 }
 
 export function toHead(head: Fields): Head {

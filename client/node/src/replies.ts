@@ -6,7 +6,7 @@ import { ChangeagentError, Conflict, NoLeader, OutcomeOpen, Refused, TimedOut, T
 import { decodeMap, decodeValue, type Fields } from "./msgpack.js";
 import type { Write } from "./types.js";
 
-type Kind = "text" | "number" | "time" | "flag" | "bytes" | "list" | "map" | "data" | "text or number" | "flag or number";
+type Kind = "text" | "number" | "time" | "flag" | "bytes" | "list" | "map" | "data" | "text or number";
 
 const IS: { [kind in Kind]: (value: unknown) => boolean } = {
   text: (value) => typeof value === "string",
@@ -18,7 +18,6 @@ const IS: { [kind in Kind]: (value: unknown) => boolean } = {
   map: (value) => typeof value === "object" && !Array.isArray(value) && !(value instanceof Uint8Array),
   data: (value) => value instanceof Uint8Array || typeof value === "string",
   "text or number": (value) => typeof value === "string" || Number.isSafeInteger(value),
-  "flag or number": (value) => typeof value === "boolean" || Number.isSafeInteger(value),
 };
 
 // The expected types of the fields that the library reads from replies and their changes. Other fields are not checked.
@@ -28,8 +27,8 @@ const REPLY: { [name: string]: Kind } = {
   history: "text", cursor: "text", cluster: "text", stream: "text", ack: "text", changes: "list", change: "map",
   next: "text or number", prev: "text or number", at_start: "flag", at_end: "flag", scanned_to: "number", count: "number",
   bytes: "number", exact: "flag", stale: "flag", head: "number", contact_ms: "number", parent: "text",
-  fork_id: "number", fork_committed: "flag", unmet: "number", current: "flag or number", verbs: "list", consumers: "list",
-  endpoints: "list", may_defer: "flag",
+  fork_id: "number", fork_committed: "flag", unmet: "number", current: "number", verbs: "list", consumers: "list",
+  endpoints: "list", may_defer: "flag", is_current: "flag",
   reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number", checkpoints: "list", wait_ms: "number",
   size: "number", offset: "number", data: "bytes", encoding: "text", encoded: "bytes", decoded_size: "number",
 };

@@ -29,7 +29,8 @@ REPLY_TYPES: Dict[str, Any] = {
     "verbs": list, "consumers": list, "endpoints": list, "long_endpoints": list,
     "reset": bool, "synced": bool, "resume": bytes,
     "earliest_id": int, "checkpoints": list, "wait_ms": int, "size": int, "offset": int, "data": bytes,
-    "fork_committed": bool, "encoding": str, "encoded": bytes, "decoded_size": int, "may_defer": bool}
+    "fork_committed": bool, "encoding": str, "encoded": bytes, "decoded_size": int, "may_defer": bool,
+    "is_current": bool}
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str,
@@ -126,8 +127,10 @@ def is_from_older_node(request: Request, reply: Reply) -> bool:
         return bool(request.fields.get("current"))
     if reply["verb"] == "failed":
         return reply.get("error") == "E_UNKNOWN_VERB" and request.verb in NEWER_FEATURES
+    if request.fields.get("current"):
+        return not reply.get("is_current")
     return request.verb in ("list", "estimate") and any(
-        request.fields.get(name) and reply.get(name) != request.fields[name] for name in ("key", "prefix", "current"))
+        request.fields.get(name) and reply.get(name) != request.fields[name] for name in ("key", "prefix"))
 
 
 def upgrade_needed(request: Request, is_retryable: bool) -> Reply:

@@ -196,3 +196,11 @@ def test_idle_tenants_defer_their_positions(sandbox):
     check(rollout.returncode == 0, "the rollout failed: %r" % positions(node, "shop."))
     for socket in sockets:
         socket.close()
+
+
+def test_the_node_library_of_1_2_accepts_the_pages(sandbox, monkeypatch):
+    """It checks the type of a field by its name, whichever reply has it."""
+    node = one_node(sandbox)
+    write_many(node, 3, "a")
+    monkeypatch.setenv("CHANGEAGENT_NODE", os.path.join(older_programs(VERSION_1_2), "..", "node", "index.js"))
+    open_followers(sandbox, [node], 3)

@@ -19,7 +19,7 @@ def current(node, **query):
     rows, start = [], {}
     while True:
         page = expect(node, "list", **ALL, **query, **start)
-        check(page["current"], page)
+        check(page["is_current"], page)
         rows, start = rows + page["changes"], {"cursor": page["next"]}
         if page["at_end"]:
             return rows
