@@ -19,6 +19,10 @@
 
 enum { EVENTS_MAX = 256, WAIT_MAX_MS = 1000, NAME_SIZE = 32, LINE_SIZE = 4096 };
 
+/* A named follower wants to run 20 times a second, which for thousands would take the processors
+ * from the node. Once it has caught up, only a reply makes it run sooner than this. */
+enum { REST_MS = 500 };
+
 struct tenant {
     char name[NAME_SIZE];
     struct ca *ca;
@@ -85,7 +89,8 @@ static void tenant_run(struct tenant *tenant)
     if (!tenant->has_printed && ca_follow_live(tenant->follow) &&
         *ca_follow_cursor(tenant->follow) != '\0')
         print_copy(tenant);
-    tenant->due_ms = clock_now_ms() + ca_wait_ms(tenant->ca);
+    tenant->due_ms =
+        clock_now_ms() + max_u64(ca_wait_ms(tenant->ca), tenant->has_printed ? REST_MS : 0);
     if (tenant->has_printed && !tenant->is_named) {
         ca_close(tenant->ca);
         tenant->due_ms = UINT64_MAX;
