@@ -99,6 +99,7 @@ def measure_idle(run: Run, node: Node, rivals: dict[str, int], count: int) -> No
     time.sleep(run.options.seconds)
     after = sample()
     rates = {name: (after[name] - before[name]) / (after["time"] - before["time"]) for name in after}
+    harness.check(rates["puts"] > 0.9 * PUTS_PER_S, "the writer has put only %.0f times a second" % rates["puts"])
     entries, has_target = rates["entries"] - rates["puts"], count == 2000
     run.judge("%d idle followers: other entries in the log" % count, entries + count / DEFER_S, "/s",
               15 if has_target else None,
