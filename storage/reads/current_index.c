@@ -58,7 +58,7 @@ enum err current_index_request(struct current_index *index, uint64_t now_ms)
         current_index_fail(index, err, now_ms);
         return index->failure;
     }
-    index->head = index->segments->last_id;
+    index->head = index->start_id = index->segments->last_id;
     index->erasure_ts = index->writer->buffer.at.erasure.ts;
     index->follow_until_ms = UINT64_MAX;
     return ERR_NONE;
@@ -67,7 +67,8 @@ enum err current_index_request(struct current_index *index, uint64_t now_ms)
 /* ---- the pass -------------------------------------------------------------------------------- */
 
 struct pass {
-    struct tag_index *tags;
+    struct current_index *index;
+    uint64_t added, skipped;
     enum err index_err;
 };
 
@@ -78,19 +79,22 @@ static enum err add_row(void *owner, struct span key, struct state_key *row)
     const struct state_key found = *row;
     struct change change;
     *row = (struct state_key){0};
-    if (found.removed)
+    if (found.removed || found.id > pass->index->start_id) {
+        pass->skipped++;
         return ERR_NONE;
+    }
+    pass->added++;
     TRY(collection_decode(&found, &change));
-    pass->index_err = tag_index_add(pass->tags, found.id, &change);
+    pass->index_err = tag_index_add(&pass->index->tags, found.id, &change);
     return pass->index_err;
 }
 
-void current_index_step(struct current_index *index, uint64_t now_ms)
+bool current_index_step(struct current_index *index, uint64_t now_ms)
 {
     SCOPED(bytes) rows = {0};
     SCOPED(bytes) next = {0};
     struct query_timer timer;
-    struct pass pass = {.tags = &index->tags};
+    struct pass pass = {.index = index};
     struct collection_page page = {.after = bytes_span(&index->after),
                                    .timer = &timer,
                                    .rows = &rows,
@@ -112,6 +116,7 @@ void current_index_step(struct current_index *index, uint64_t now_ms)
     } else {
         bytes_assign(&index->after, bytes_span(&next));
     }
+    return pass.added > pass.skipped;
 }
 
 /* ---- applied changes ------------------------------------------------------------------------- */

@@ -21,6 +21,7 @@ struct current_index {
     uint64_t low_bytes; /* no index is kept while less disk space than this is free */
     struct tag_index tags;
     uint64_t head, erasure_ts;
+    uint64_t start_id;        /* the pass adds the changes up to this one */
     uint64_t follow_until_ms; /* applied changes are added until then */
     struct bytes after;       /* the pass continues after this key */
     bool is_complete;
@@ -40,8 +41,10 @@ static inline bool current_index_is_building(const struct current_index *index)
     return tag_index_is_open(&index->tags) && !index->is_complete;
 }
 
-/* Continues the pass for a few milliseconds. */
-void current_index_step(struct current_index *index, uint64_t now_ms);
+/* Continues the pass for a few milliseconds. Returns false if it has mostly met keys that were
+ * written since it began; it must then continue without a rest, or writers could stay ahead of it.
+ */
+bool current_index_step(struct current_index *index, uint64_t now_ms);
 
 /* Call this after the effects were added to the state, and the log was trimmed accordingly. */
 void current_index_on_applied(struct current_index *index, struct span effects, uint64_t now_ms);
