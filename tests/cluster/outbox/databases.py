@@ -3,7 +3,7 @@ import os
 
 import pytest
 from kit.commands import command
-from kit.harness import check, long_only, wait_for
+from kit.harness import Skipped, check, long_only, wait_for
 from kit.nodes import one_node, wait_level
 from kit.outbox import (IN_USE, RELAY, ROLE, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived, recipe,
                         relay_findings, relay_of_1_2, schema_of, start_pgbouncer, wait_finding)
@@ -259,6 +259,8 @@ def test_the_work_for_a_row_does_not_depend_on_statistics(sandbox, is_upgraded):
     """The statistics are those of one row, and then those of one transaction. Counts the index pages that are read."""
     node, count = one_node(sandbox), 8000
     with Postgres("synchronous_commit=off", schema=relay_of_1_2()) as shop:
+        if shop.sql("SHOW track_counts") == "off":
+            raise Skipped("before version 15, PostgreSQL collects no statistics without a network")
         shop.sql(IN_USE + schema_of(RELAY) * is_upgraded)
         for prepare in "", ROWS % ("", 300) + "ANALYZE changeagent.outbox;":
             shop.sql(prepare + "DO $$ BEGIN FOR i IN 1..%d LOOP %s COMMIT; END LOOP; END $$;" % (count / 2, ROW % "a")

@@ -171,7 +171,7 @@ def test_outbox_sends_nothing_before_the_standby_has_its_note(sandbox):
         relay = Relay(sandbox, shop, [node])
         wait_for_commit()
         # The note becomes visible when its session ends, although no standby has it.
-        shop.sql("SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+        shop.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
         relay.wait_for("postgres_failed")
         wait_for_commit()
         require_standby("")

@@ -2,7 +2,7 @@
 import pytest
 from kit.changes import changes_of
 from kit.commands import execute
-from kit.harness import check
+from kit.harness import Skipped, check
 from kit.nodes import one_node, wait_level
 from kit.outbox import (HANDWRITTEN, PROGRAMS, RELAY, Postgres, Relay, Session, recipe, relay_of_1_2, schema_of,
                         wait_finding)
@@ -177,6 +177,8 @@ def test_serializable_upserts_of_different_rows_do_not_conflict(sandbox):
 def test_a_collation_an_enum_and_a_trigger_for_replicas(sandbox):
     node = wait_level(one_node(sandbox))
     with Shop() as shop:
+        if not shop.sql("SELECT 1 FROM pg_collation WHERE collprovider = 'i' LIMIT 1"):
+            raise Skipped("this PostgreSQL was built without ICU")
         shop.own(r"""CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
             CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE t (id text COLLATE folded PRIMARY KEY, mood mood);
             INSERT INTO t VALUES ('A b', 'ok'); SELECT changeagent.publish('t', 't/{id}', '{id}');
