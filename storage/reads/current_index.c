@@ -101,7 +101,8 @@ bool current_index_step(struct current_index *index, uint64_t now_ms)
                                    .next = &next,
                                    .select = add_row,
                                    .owner = &pass,
-                                   .deletions_above = UINT64_MAX};
+                                   .deletions_above = UINT64_MAX,
+                                   .pending_to = index->start_id};
     query_timer_start(&timer, clock_now_us, STEP_US);
     enum err err = collection_scan(&index->writer->buffer.collection,
                                    &state_writer_readable(index->writer)->keys, &page);
