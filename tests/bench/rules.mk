@@ -100,4 +100,5 @@ bench-targets: all node-library
 # make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
-	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so tenants_followers validator_server rival-load libraries/puts.o)
+	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so tenants_followers validator_server rival-load libraries/puts.o \
+	libraries/follow.o libraries/follow_nats.o)

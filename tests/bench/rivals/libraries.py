@@ -50,18 +50,26 @@ def figures_of(output, seconds):
             "reordered": sum(later < earlier for earlier, later in zip(ids, ids[1:]))}
 
 
-class Libraries:
-    """Builds the libraries of the checkout that has `programs` as its build/bin, or of this one."""
+def build_libraries(programs):
+    """Builds the libraries of the checkout that has `programs` as its build/bin, or of this one, and returns it."""
+    checkout = os.path.dirname(os.path.dirname(programs)) if programs else ROOT
+    subprocess.run(["make", "-s", "-C", checkout, "-j%d" % (os.cpu_count() or 1), "library", "node-library"],
+                   check=True, stdout=sys.stderr)
+    return checkout
 
+
+def compile_program(checkout, name, directory):
+    library, program = os.path.join(checkout, "build", "library"), os.path.join(directory, name)
+    subprocess.run(["cc", "-O2", "-I", checkout, "-I", ROOT, os.path.join(PROGRAMS, name + ".c"), "-L", library,
+                    "-l:libchangeagent.so.1", "-Wl,-rpath," + library, "-o", program], check=True)
+    return program
+
+
+class Libraries:
     def __init__(self, system, programs, validator_url):
-        checkout = os.path.dirname(os.path.dirname(programs)) if programs else ROOT
-        library, in_c = os.path.join(checkout, "build", "library"), os.path.join(system.base, "puts")
-        subprocess.run(["make", "-s", "-C", checkout, "-j%d" % (os.cpu_count() or 1), "library", "node-library"],
-                       check=True, stdout=sys.stderr)
-        subprocess.run(["cc", "-O2", "-I", checkout, os.path.join(PROGRAMS, "puts.c"), "-L", library,
-                        "-l:libchangeagent.so.1", "-Wl,-rpath," + library, "-o", in_c], check=True)
+        checkout = build_libraries(programs)
         self.commands = {
-            "C": [in_c],
+            "C": [compile_program(checkout, "puts", system.base)],
             "Python": ["env", "PYTHONPATH=" + os.path.join(checkout, "client", "python"), sys.executable, "-B",
                        os.path.join(PROGRAMS, "puts.py")],
             "Node": ["node", os.path.join(PROGRAMS, "puts.mjs"), os.path.join(checkout, "build", "node", "index.js")]}

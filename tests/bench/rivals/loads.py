@@ -11,10 +11,11 @@ import sys
 import tempfile
 import time
 
+import consuming
 import msgpack
 import zmq
 from libraries import Libraries, slow_validator
-from systems import RIVALS, EtcdForManyKeys, Load, Ours, port_of, result_of, tool
+from systems import RIVALS, EtcdForManyKeys, Load, Ours, install, port_of, result_of, tool
 
 FULL_SPEED = 256  # outstanding writes
 ROUND_TRIP_MS = 40
@@ -27,7 +28,7 @@ UNCACHED_KEYS = 300_000  # ten times as many as the cache of a node holds, with 
 def clusters(names, *arguments, rivals=RIVALS):
     with contextlib.ExitStack() as stack:
         base = stack.enter_context(tempfile.TemporaryDirectory(prefix="changeagent-rivals."))
-        systems = [make(base, *arguments) for make in [Ours] + [rivals[name] for name in names]]
+        systems = [make(base, *arguments) for make in [rivals.get("ours", Ours)] + [rivals[name] for name in names]]
         for system in systems:
             stack.callback(system.stop)
             system.start()
@@ -56,19 +57,26 @@ def measure(system, load):
     return dict(row, server_cpu_s_per_10k=round((system.cpu_seconds() - before) / requests * 1e4, 3))
 
 
+def medians(turns):
+    return {system: {name: statistics.median(turn[system][name] for turn in turns) for name in figures}
+            for system, figures in turns[0].items()}
+
+
+def ratios(turns, rate):
+    return {system: round(statistics.median(turn["ours"][rate] / turn[system][rate] for turn in turns), 2)
+            for system in turns[0] if system != "ours"}
+
+
 def compare(title, systems, options, load, take=measure):
     """The systems take turns, in alternating order. Errors are summed, and `max_us` is the worst of all turns."""
     turns = [{system.name: take(system, load) for system in systems[::1 if turn % 2 == 0 else -1]}
              for turn in range(options.turns)]
-    row = {"title": title, "outstanding": load.outstanding}
+    row = {"title": title, "outstanding": load.outstanding, **medians(turns), "ratio": ratios(turns, "acked_per_s")}
     for system in systems:
         results = [turn[system.name] for turn in turns]
-        row[system.name] = {name: statistics.median(result[name] for result in results) for name in results[0]}
         row[system.name].update(errors=sum(result["errors"] for result in results),
                                 max_us=max(result["max_us"] for result in results),
                                 memory_mb=round(system.peak_memory_bytes() / 1e6))
-    row["ratio"] = {system.name: round(statistics.median(
-        turn["ours"]["acked_per_s"] / turn[system.name]["acked_per_s"] for turn in turns), 2) for system in systems[1:]}
     return row
 
 
@@ -190,7 +198,9 @@ def disk(options):
     yield row
 
 
-def distance(options):
+@contextlib.contextmanager
+def far_away():
+    """Yields a function that maps a port to one that is ROUND_TRIP_MS away from it."""
     with contextlib.ExitStack() as stack:
         @functools.cache
         def detour(port):
@@ -201,7 +211,11 @@ def distance(options):
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE))
             proxy.stdout.readline()
             return own
-        systems = stack.enter_context(clusters(only_etcd(options), detour))
+        yield detour
+
+
+def distance(options):
+    with far_away() as detour, clusters(only_etcd(options), detour) as systems:
         for outstanding in (8, 64):
             yield compare("writes with a round trip of %d ms between servers" % ROUND_TRIP_MS, systems, options,
                           Load(outstanding, options.connections, options.size, options.seconds))
@@ -295,6 +309,26 @@ def libraries(options):
                               lambda system, load: writers[system.name].run(language, terms, is_validated, load))
 
 
+def consume(options):
+    def read(system, language, is_far, is_tenant):
+        writing = Load(FULL_SPEED, options.connections, options.size, FOREVER_S, 0)
+        system.wait_until_idle()
+        with in_background(system, writing) if is_tenant else contextlib.nullcontext():
+            return consuming.catch_up(system, language, is_tenant, detour if is_far else int)
+    names = [name for name in options.only if name in consuming.FOR_CONSUMERS]
+    install([consuming.FOR_CONSUMERS[name] for name in names])
+    with far_away() as detour, clusters(names, rivals=consuming.FOR_CONSUMERS) as systems:
+        for system in systems:
+            system.prepare(options.size, options.against if system.name == "other" else None)
+        for title, *how in (("nearby", False, False), ("%d ms away" % ROUND_TRIP_MS, True, False),
+                            ("as one of %d tenants, beside a writer" % consuming.TENANTS, False, True)):
+            for language in systems[-1].commands:
+                turns = [{system.name: read(system, language, *how) for system in systems[::1 if turn % 2 else -1]}
+                         for turn in range(options.turns)]
+                yield {"title": "%s catches up %s" % (language, title), **medians(turns),
+                       "ratio": ratios(turns, "read_per_s")}
+
+
 LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "polled-writes": polled_writes,
-         "disk": disk, "distance": distance,
-         "catch-up": catch_up, "watch": watches, "history": history, "libraries": libraries}
+         "disk": disk, "distance": distance, "consume": consume, "catch-up": catch_up,
+         "watch": watches, "history": history, "libraries": libraries}

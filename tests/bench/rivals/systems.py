@@ -87,7 +87,9 @@ class System:
         return subprocess.check_output([program, "--version"], text=True).splitlines()[0]
 
     def begin(self, load, port=None):
-        return begin_load(self.protocol or self.name, port or self.leader(), load)
+        """A system that was too busy for its heartbeats may be without a leader for a while."""
+        port = port or tool.wait_for("%s to have a leader" % self.name, self.leader, every=0.1)
+        return begin_load(self.protocol or self.name, port, load)
 
     def run(self, load):
         return result_of(self.begin(load))
