@@ -543,6 +543,22 @@ const char *ca_follow_cursor(struct ca_follow *follow);
  * Positions are sent at most once a second, and at the end: after a crash the changes of the last
  * second come again. Two followers with one name both get every change, and log a warning. */
 void ca_follow_ack(struct ca_follow *follow);
+
+/* Names a change or a reset that one follower has returned. */
+struct ca_token {
+    uint64_t resets, id;
+};
+
+/* After this call, a consumer's changes are done only when they are acknowledged: all so far by
+ * ca_follow_ack, or those up to a token by ca_follow_ack_token. CA_USAGE: the follower has no
+ * consumer name, or ca_follow_next has been called. */
+enum ca_code ca_follow_set_manual_ack(struct ca_follow *follow);
+
+/* The token of the last change or CA_RESET. ca_follow_ack_token ignores a token from before the
+ * last reset, or of another follower. Both need ca_follow_set_manual_ack. */
+struct ca_token ca_follow_token(const struct ca_follow *follow);
+void ca_follow_ack_token(struct ca_follow *follow, struct ca_token token);
+
 uint64_t ca_follow_id(const struct ca_follow *follow);     /* all up to this id was returned */
 uint64_t ca_follow_healed(const struct ca_follow *follow); /* gaps of the stream that were filled */
 bool ca_follow_live(const struct ca_follow *follow);       /* has caught up and reads the stream */

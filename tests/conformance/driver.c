@@ -4,12 +4,14 @@
 #include "common/hash.h"
 #include "tests/conformance/driver_values.h"
 
-enum { DATA_LIMIT = 2 << 20 };
+enum { DATA_LIMIT = 2 << 20, TOKENS_MAX = 4096 };
 
 struct driver {
     struct ca *ca;
     struct ca_follow *follow;
-    struct sha256_state digest; /* of what `digest` took from the follower */
+    struct sha256_state digest;         /* of what `digest` took from the follower */
+    struct ca_token tokens[TOKENS_MAX]; /* of the first rows of `take`, over all followers */
+    uint32_t token_count;
 };
 
 typedef enum ca_code command(struct driver *driver, const json_t *in, json_t *out);
@@ -228,14 +230,20 @@ static enum ca_code follow(struct driver *driver, const json_t *in, json_t *out)
                                         .consumer = text(in, "consumer"),
                                         .hold_s = (uint32_t)number(in, "hold_s")};
     sha256_begin(&driver->digest);
-    if (json_is_true(json_object_get(in, "checkpoint")))
-        return ca_follow_state(driver->ca, &options, &driver->follow);
-    return ca_follow_open(driver->ca, &options, &driver->follow);
+    enum ca_code code = json_is_true(json_object_get(in, "checkpoint"))
+                            ? ca_follow_state(driver->ca, &options, &driver->follow)
+                            : ca_follow_open(driver->ca, &options, &driver->follow);
+    if (code == CA_OK && json_is_true(json_object_get(in, "manual_ack")))
+        return ca_follow_set_manual_ack(driver->follow);
+    return code;
 }
 
 static enum ca_code ack(struct driver *driver, const json_t *in, json_t *out)
 {
-    ca_follow_ack(driver->follow);
+    if (number(in, "through") > 0)
+        ca_follow_ack_token(driver->follow, driver->tokens[number(in, "through") - 1]);
+    else
+        ca_follow_ack(driver->follow);
     return CA_OK;
 }
 
@@ -317,6 +325,8 @@ static enum ca_code take(struct driver *driver, const json_t *in, json_t *out)
             json_array_append_new(rows, json_pack("{sb}", "reset", true));
         else if (code != CA_AGAIN)
             break;
+        if (code != CA_AGAIN && driver->token_count < TOKENS_MAX)
+            driver->tokens[driver->token_count++] = ca_follow_token(driver->follow);
     }
     json_object_set_new(out, "cursor", json_string(ca_follow_cursor(driver->follow)));
     return code == CA_AGAIN || code == CA_RESET ? CA_OK : code;

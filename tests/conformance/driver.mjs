@@ -25,6 +25,7 @@ async function all(changes) {
 
 const done = ({ id, lastId, cursor }) => ({ id, last_id: lastId, cursor });
 let client, follower, pending, sum;
+const tokens = []; // of the rows of `take`, over all followers
 
 /** The next change, or undefined when the time is up; then the next call gets it. */
 async function next(ms) {
@@ -64,13 +65,13 @@ const commands = {
   list: (query) => all(client.list(query)),
   scan: ({ prefix }) => all(client.scan(prefix)),
   count: async ({ tags }) => ({ is: (await client.count({ tags })).count }),
-  follow({ all_tags: allTags, no_tags: noTags, hold_s: holdS, ...query }) {
+  follow({ all_tags: allTags, no_tags: noTags, hold_s: holdS, manual_ack: manualAck, ...query }) {
     pending = undefined;
     sum = createHash("sha256");
-    follower = client.follow({ ...query, ...(allTags && { allTags }), ...(noTags && { noTags }),
+    follower = client.follow({ ...query, manualAck, ...(allTags && { allTags }), ...(noTags && { noTags }),
       ...(holdS && { hold: holdS * 1000 }) });
   },
-  ack: () => follower.ack(),
+  ack: ({ through }) => follower.ack(tokens[through - 1]),
   unfollow: () => follower.close(),
   async skip({ count }) {
     for (let i = 0; i < count; i++) await follower.next();
@@ -108,6 +109,7 @@ const commands = {
       for (let left = ms; (!count || rows.length < count) && left > 0; left = end - performance.now()) {
         const change = await next(left);
         if (change) rows.push(change.type === "reset" ? { reset: true } : show(change.change ?? change));
+        if (change) tokens.push(change.token);
       }
     } catch (failed) {
       error = explain(failed);

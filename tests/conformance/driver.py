@@ -36,6 +36,7 @@ class Driver:
 
     def __init__(self, wait):
         self.client = self.follower = self.sum = None
+        self.tokens = []  # of the rows of `take`, over all followers
         self.wait = wait  # returns the result of a call; with asyncio it runs the coroutine
 
     def open(self, endpoints, timeout_ms=30000, keys=None, credentials=None):
@@ -116,8 +117,8 @@ class Driver:
         self.sum = hashlib.sha256()
         self.follower = self.client.follow(**query) if self.wait is returned else self.wait(open_follower())
 
-    def ack(self):
-        self.follower.ack()
+    def ack(self, through=0):
+        self.follower.ack(self.tokens[through - 1] if through else None)
 
     def unfollow(self):
         self.wait(self.follower.close())
@@ -175,6 +176,7 @@ class Driver:
                 change = self.next(max(0.001, end - time.monotonic()))
                 if change is not None:
                     rows.append(show(change))
+                    self.tokens.append(change.token)
         except changeagent.Error as failed:
             error = explain(failed)
         return {"rows": rows, "cursor": self.follower.cursor, **error}

@@ -7,6 +7,7 @@ import {
 import { Request, type Engine } from "./engine.js";
 import { Truncated, UsageError } from "./errors.js";
 import type { Start } from "./follow.js";
+import { ManualAck } from "./manual_ack.js";
 import { forJson, withJson } from "./json.js";
 import type { Fields } from "./msgpack.js";
 import {
@@ -88,6 +89,8 @@ export interface FollowOptions extends Filter, CallOptions {
   /** The cluster stores the position under this name; the options above apply only until a position is stored. A change
    * counts as processed when the next one is requested, or at ack(). */
   consumer?: string;
+  /** A consumer's changes count as processed only at ack(). */
+  manualAck?: boolean;
   /** The cluster does not trim the log past the consumer's position for this many milliseconds after the consumer last
    * stored it. */
   hold?: number;
@@ -95,7 +98,7 @@ export interface FollowOptions extends Filter, CallOptions {
 
 /** Options for a follower that starts from a checkpoint. `tags` is its only filter, and `cursor` its only start
  * option. */
-export interface StateOptions extends Pick<FollowOptions, "tags" | "cursor" | "consumer" | "hold" | "signal"> {
+export interface StateOptions extends Pick<FollowOptions, "tags" | "cursor" | "consumer" | "hold" | "manualAck" | "signal"> {
   /** Starts from a checkpoint if there is no cursor or stored position, or if the log cannot be read from that position
    * any more. */
   checkpoint: true;
@@ -154,8 +157,8 @@ const FILTER_NAMES = ["tags", "allTags", "noTags", "key", "prefix"];
 const RANGE_NAMES = [...FILTER_NAMES, "since", "until", "sinceTime", "untilTime"];
 const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "current", "headersOnly", "limit",
   "block", "signal"];
-const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold", "checkpoint"];
-const STATE_NAMES = ["checkpoint", "tags", "cursor", "consumer", "hold", "signal"];
+const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold", "manualAck", "checkpoint"];
+const STATE_NAMES = ["checkpoint", "tags", "cursor", "consumer", "hold", "manualAck", "signal"];
 export const WRITE_NAMES = ["expect", "deadline", "ack", "write", "signal"];
 
 // ---- arguments ------------------------------------------------------------------------------------
@@ -234,9 +237,11 @@ export function checkFollow(given: FollowOptions | StateOptions): Start {
   const fields = checkQuery("follow", given, FOLLOW_NAMES);
   if (fields.checkpoint) checkNames("follow with a checkpoint", fields, STATE_NAMES);
   if (fields.hold && !fields.consumer) throw new UsageError("hold: can be used only with a consumer");
+  if (fields.manualAck && !fields.consumer) throw new UsageError("manualAck: can be used only with a consumer");
   return { tags: fields.tags ?? [], allTags: fields.all_tags ?? [], noTags: fields.no_tags ?? [], since: fields.since ?? 0,
     cursor: fields.cursor ?? "", now: fields.now ?? false, oldest: fields.oldest ?? false, consumer: fields.consumer ?? "",
-    key: fields.key ?? "", prefix: fields.prefix ?? "", holdS: Math.ceil((fields.hold ?? 0) / 1000) };
+    key: fields.key ?? "", prefix: fields.prefix ?? "", holdS: Math.ceil((fields.hold ?? 0) / 1000),
+    ...(fields.manualAck && { acks: new ManualAck() }) };
 }
 
 export function checkMirror(prefix: string, given: MirrorOptions): MirrorStart {

@@ -1,9 +1,10 @@
 import type { Client } from "./client.js";
 import { FollowerCore, type Start } from "./follow.js";
 import { Handover } from "./handover.js";
+import type { ManualAck } from "./manual_ack.js";
 import type { Fields } from "./msgpack.js";
 import { Subscription, nowMs } from "./sockets.js";
-import type { Change } from "./types.js";
+import type { Change, Token } from "./types.js";
 
 /** While a backlog of changes is delivered, the follower yields to the event loop at this interval, so that replies,
  * timers and signals are handled. */
@@ -30,6 +31,10 @@ export class Follower implements AsyncIterableIterator<Change> {
   #handover: Handover<Change> | undefined;
   #hasChange = false;
   #deliveredMs = Infinity;
+  readonly #acks: ManualAck | undefined;
+  /** The tokens of the last change, and of the last one before the last call of next(). */
+  #token: Token | undefined;
+  #tokenBefore: Token | undefined;
   #yieldDueMs = 0;
   /** Delivery pauses while the consumer's stored position is being checked. If #holdsForStore is set, it also pauses
    * until the position has been stored. #holdEndMs is the time at which the pause ends at the latest. */
@@ -44,6 +49,7 @@ export class Follower implements AsyncIterableIterator<Change> {
     this.#client = client;
     this.#core = new FollowerCore(client.engine, stream, start, nowMs());
     this.#signal = signal;
+    this.#acks = start.acks;
     stream.wake = this.#core.wake = () => this.#wake();
     client.followers.add(this);
     client.work();
@@ -80,9 +86,10 @@ export class Follower implements AsyncIterableIterator<Change> {
   next(): Promise<Next> {
     if (this.#handover?.isUnread && !this.#closed) return this.#handover.offer();
     const now = nowMs();
-    this.ack();
+    this.advance();
     if (this.#closed) return this.return();
     this.#hasChange = false;
+    this.#tokenBefore = this.#token;
     if (this.#core.place && now - this.#deliveredMs > AWAY_MS) this.#hold(now, true);
     const change = this.#core.error ? undefined : this.#take(now);
     this.#handover = new Handover(change ? { value: change, done: false } : this.#read());
@@ -106,9 +113,10 @@ export class Follower implements AsyncIterableIterator<Change> {
     const change = this.#core.next(now);
     if (change) {
       this.#hasChange = true;
+      this.#token = change.token;
       this.#deliveredMs = now;
     } else {
-      this.ack(); // the position may have moved over changes that do not match
+      this.advance(); // the position may have moved over changes that do not match
     }
     return change;
   }
@@ -136,10 +144,18 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   // ---- the position of a consumer ----
 
-  /** For a consumer, marks the last received change as processed. */
-  ack(): void {
-    const beforeLast = this.#isUnreceived();
-    if (this.#core.isComplete(beforeLast)) this.#core.place?.ack(this.#core.position.id(beforeLast));
+  /** For a consumer, marks all received changes as processed. With `manualAck`, the `token` of a change marks only those
+   * up to it. */
+  ack(token?: Token): void {
+    this.#acks?.take(token ?? (this.#isUnreceived() ? this.#tokenBefore : this.#token));
+    this.advance();
+  }
+
+  /** Moves a consumer's position past the changes that count as processed.
+   * @internal */
+  advance(): void {
+    const beforeLast = this.#isUnreceived(), id = this.#core.position.id(beforeLast);
+    if (this.#core.isComplete(beforeLast)) this.#core.place?.ack(this.#acks?.limit(id) ?? id);
   }
 
   #hold(now: number, forStore: boolean): void {

@@ -10,5 +10,5 @@ export { Mirror, type MirrorEvents } from "./mirror.js";
 export { Snapshot } from "./snapshot.js";
 export { StateFollower } from "./state_follower.js";
 export { Change } from "./types.js";
-export type { Count, Expect, Head, NewChange, Page, Result, StateEvent, Status, StoredWrite, WatchEvent, Write } from "./types.js";
+export type { Count, Expect, Head, NewChange, Page, Result, StateEvent, Status, StoredWrite, Token, WatchEvent, Write } from "./types.js";
 export { Watcher } from "./watcher.js";

@@ -16,7 +16,7 @@ import { encode, type Fields } from "./msgpack.js";
 import { REJECTED_FIELD } from "./place.js";
 import { indexPauseMs, REPAIR_PAUSE_MS, REPAIRABLE } from "./replies.js";
 import { nowMs } from "./sockets.js";
-import type { StateEvent } from "./types.js";
+import type { StateEvent, Token } from "./types.js";
 import type { Ask } from "./watcher.js";
 
 /** The least time between two resets. */
@@ -57,6 +57,9 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   #handover: Handover<StateEvent> | undefined;
   #hasEvent = false;
   #resetMs = -Infinity;
+  /** The tokens of the last event, and of the last one before the last call of next(). */
+  #token: Token | undefined;
+  #tokenBefore: Token | undefined;
   #loadedCursor = "";
   #error: unknown;
 
@@ -90,16 +93,20 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
     if (this.#closing.signal.aborted) return this.return();
     if (this.#handover?.isUnread) return this.#handover.offer();
     this.#cursorBefore = this.cursor;
+    this.#tokenBefore = this.#token;
     this.#hasEvent = false;
     this.#handover = new Handover(this.#events.next());
     return this.#handover.offer();
   }
 
-  /** For a consumer, marks the last received event as processed. */
-  ack(): void {
-    if (this.#isUnreceived()) return;
+  /** For a consumer, marks all received events as processed. With `manualAck`, the `token` of an event marks only those
+   * up to it. A token from before a later reset is ignored. */
+  ack(token?: Token): void {
+    const { acks } = this.#start;
+    acks?.take(token ?? (this.#isUnreceived() ? this.#tokenBefore : this.#token));
+    if (!acks && this.#isUnreceived()) return;
     if (this.#continuation && this.#start.consumer && !this.#client.isClosed) this.#openLog(this.#continuation);
-    this.#follower?.ack();
+    this.#follower?.advance();
   }
 
   async *#run(): Events<undefined> {
@@ -124,8 +131,15 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   }
 
   #deliver(event: StateEvent): StateEvent {
+    const { acks } = this.#start;
     this.#closing.signal.throwIfAborted();
+    if (acks && event.type === "change") event.change.token = acks.onChange(event.change.id, true);
+    return this.#offer(event, event.type === "change" ? event.change.token : acks?.onReset());
+  }
+
+  #offer(event: StateEvent, token: Token | undefined): StateEvent {
     this.#hasEvent = true;
+    if (token) event.token = this.#token = token;
     return event;
   }
 
@@ -140,10 +154,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
    * the follower was closed. */
   async *#readLog(follower: Follower): Events<ChangeagentError | undefined> {
     try {
-      for (let next = await follower.next(); !next.done; next = await follower.next()) {
-        this.#hasEvent = true;
-        yield { type: "change", change: next.value };
-      }
+      for (let next = await follower.next(); !next.done; next = await follower.next())
+        yield this.#offer({ type: "change", change: next.value }, next.value.token);
       return undefined;
     } catch (error) {
       await follower.close();
@@ -251,7 +263,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   /** Reads a first page, and returns true if no matching change was trimmed. This must be known before a reset, which
    * makes the application drop its rows. */
   async #logIsComplete(): Promise<boolean> {
-    const probe = new Follower(this.#client, { ...this.#start, cursor: "", consumer: "" }, this.#closing.signal);
+    const probe = new Follower(this.#client, { ...this.#start, cursor: "", consumer: "", acks: undefined }, this.#closing.signal);
     try {
       await Promise.race([probe.next(), new Promise<void>((resolve) => probe.onPage(resolve))]);
       return true;

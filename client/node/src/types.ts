@@ -54,6 +54,12 @@ function toDate(ts: bigint): Date {
 
 const NO_BYTES = Buffer.alloc(0);
 
+/** Names a change or a reset for the ack() of the follower that has delivered it. */
+export interface Token {
+  readonly resets: number;
+  readonly id: number;
+}
+
 /** One change of the log. */
 export class Change {
   /** The change's sequence number. Ids start at 1, have no gaps, and are the same on every node. */
@@ -77,6 +83,8 @@ export class Change {
   readonly writer: Buffer;
   /** The position after this change: a follower can resume from it on any node, with any of the client libraries. */
   readonly cursor: string;
+  /** The argument for Follower.ack(). It is set only if the follower has `manualAck`. */
+  declare token?: Token;
 
   /** For use by the library. `row` comes from a reply, and `position` is the cursor prefix ca1.CLUSTER.HISTORY. */
   constructor(row: Fields, position: string) {
@@ -124,8 +132,8 @@ export type WatchEvent =
  * later changes. The rows of a checkpoint have no hash and no cursor. Without a checkpoint, a follower with tags (its own
  * or its certificate's) gets the current values from a node, and no change has a cursor until the copy is complete. */
 export type StateEvent =
-  | { readonly type: "reset"; readonly id: number }
-  | { readonly type: "change"; readonly change: Change };
+  | { readonly type: "reset"; readonly id: number; token?: Token }
+  | { readonly type: "change"; readonly change: Change; token?: Token };
 
 /** The result of a successful write. */
 export interface Result {

@@ -12,9 +12,10 @@ from ._blocking import Client, Follower, StateFollower, Watcher
 from ._mirror import AsyncMirror, Mirror
 from ._state import Snapshot
 from .errors import Conflict, Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated, UsageError
-from .types import Change, Count, Expect, Head, Page, Reset, Result, StateEvent, Status, Synced, WatchEvent, Write
+from .types import (Change, Count, Expect, Head, Page, Reset, Result, StateEvent, Status, Synced, Token, WatchEvent,
+                    Write)
 
 __all__ = ["AsyncClient", "AsyncFollower", "AsyncMirror", "AsyncStateFollower", "AsyncWatcher", "Change", "Client",
            "Conflict", "Count", "Error", "Expect", "Follower", "Head", "Mirror", "NoLeader", "OutcomeOpen", "Page",
            "Refused", "Reset", "Result", "Snapshot", "StateEvent", "StateFollower", "Status", "Synced", "TimedOut",
-           "Truncated", "UsageError", "WatchEvent", "Watcher", "Write"]
+           "Token", "Truncated", "UsageError", "WatchEvent", "Watcher", "Write"]

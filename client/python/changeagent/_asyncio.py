@@ -15,13 +15,14 @@ from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_hist
 from ._engine import Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
+from ._manual_ack import check_token
 from ._mirror import AsyncMirror, Mirrors, Path, close_soon
 from ._options import find_access, find_endpoints, find_max_lag, find_timeout
 from ._replies import INDEX_PAUSE_MS
 from ._sockets import Subscription, clock_ms
 from ._watch import Watcher as WatchCore
 from .errors import Refused
-from .types import Change, Count, Head, Page, Result, StateEvent, Status, WatchEvent, Write
+from .types import Change, Count, Head, Page, Result, StateEvent, Status, Token, WatchEvent, Write
 
 T = TypeVar("T")
 Self = TypeVar("Self")
@@ -155,21 +156,21 @@ class AsyncClient:
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
                oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
-               checkpoint: Literal[False] = False) -> "AsyncFollower": ...
+               checkpoint: Literal[False] = False, manual_ack: bool = False) -> "AsyncFollower": ...
 
     @overload
     def follow(self, tags: Optional[Sequence[str]] = None, *, cursor: Optional[str] = None,
                consumer: Optional[str] = None, hold: Optional[float] = None,
-               checkpoint: Literal[True]) -> "AsyncStateFollower": ...
+               checkpoint: Literal[True], manual_ack: bool = False) -> "AsyncStateFollower": ...
 
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
                oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
-               checkpoint: bool = False) -> Union["AsyncFollower", "AsyncStateFollower"]:
+               checkpoint: bool = False, manual_ack: bool = False) -> Union["AsyncFollower", "AsyncStateFollower"]:
         """See Client.follow; to be used with `async for`."""
-        start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
+        start = check_follow(consumer, hold, manual_ack, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since,
+                             cursor=cursor, now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
         session = self._session
         stream = Subscription(session.open())
         core = open_follower(self._engine, stream, start, session.work, clock_ms())
@@ -288,9 +289,9 @@ class _AsyncPositioned(_AsyncEvents[T]):
         """See Follower.cursor."""
         return self._core.cursor()
 
-    def ack(self) -> None:
+    def ack(self, token: Optional[Token] = None) -> None:
         """See Follower.ack."""
-        self._core.ack(clock_ms())
+        self._core.ack(clock_ms(), check_token(token))
 
 
 class AsyncFollower(_AsyncPositioned[Change]):

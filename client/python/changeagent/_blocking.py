@@ -17,6 +17,7 @@ from ._engine import NEVER, Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._loop import Started, Waiter
+from ._manual_ack import check_token
 from ._mirror import Mirror, Mirrors, Path
 from ._options import find_access, find_endpoints, find_max_lag, find_timeout
 from ._replies import INDEX_PAUSE_MS
@@ -25,7 +26,7 @@ from ._sockets import Subscription, clock_ms
 from ._updater import close_all
 from ._watch import Watcher as WatchCore
 from .errors import Refused, UsageError
-from .types import Change, Count, Head, Page, Result, StateEvent, Status, WatchEvent, Write
+from .types import Change, Count, Head, Page, Result, StateEvent, Status, Token, WatchEvent, Write
 
 T = TypeVar("T")
 Self = TypeVar("Self")
@@ -204,28 +205,29 @@ class Client:
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
                oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
-               checkpoint: Literal[False] = False) -> "Follower": ...
+               checkpoint: Literal[False] = False, manual_ack: bool = False) -> "Follower": ...
 
     @overload
     def follow(self, tags: Optional[Sequence[str]] = None, *, cursor: Optional[str] = None,
                consumer: Optional[str] = None, hold: Optional[float] = None,
-               checkpoint: Literal[True]) -> "StateFollower": ...
+               checkpoint: Literal[True], manual_ack: bool = False) -> "StateFollower": ...
 
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
                oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
-               checkpoint: bool = False) -> Union["Follower", "StateFollower"]:
+               checkpoint: bool = False, manual_ack: bool = False) -> Union["Follower", "StateFollower"]:
         """Delivers each matching change once and in order, indefinitely. It starts at the first change, after `since`
         or `cursor`, at the end of the log with `now`, or at the oldest change that is retained with `oldest`.
 
         With `consumer`, the cluster stores the position under this name, and the arguments above choose the start only
-        if there is no stored position. A change counts as processed when the next one is requested. With `hold`, the
-        log is not trimmed past that position for this many seconds after the consumer's last sign of life.
+        if there is no stored position. A change counts as processed when the next one is requested, or, with
+        `manual_ack`, only at ack(). With `hold`, the log is not trimmed past that position for this many seconds after
+        the consumer's last sign of life.
 
         With `checkpoint`, it starts with the newest change of each key instead of the whole log; see StateFollower."""
-        start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
+        start = check_follow(consumer, hold, manual_ack, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since,
+                             cursor=cursor, now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
         session = self._session
         session.check_usable()
         with session.loop.lock:
@@ -364,8 +366,9 @@ class _Positioned(_Events[T]):
         with self._session.loop.lock:
             return self._core.cursor()
 
-    def ack(self) -> None:
-        """For a consumer, marks the last delivered change as processed."""
+    def ack(self, token: Optional[Token] = None) -> None:
+        """For a consumer, marks all delivered changes as processed. With `manual_ack`, the `token` of a change or
+        Reset marks only those up to it. A token from before a later Reset is ignored."""
         session = self._session
         session.check_process()
         # Ignore a reentrant call, as from a signal handler. An interrupted next() may already have advanced the
@@ -373,7 +376,7 @@ class _Positioned(_Events[T]):
         if not session.loop.is_entered():
             with session.loop.lock:
                 try:
-                    self._core.ack(clock_ms())
+                    self._core.ack(clock_ms(), check_token(token))
                 except BaseException:
                     session.recover()
                     raise

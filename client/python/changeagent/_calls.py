@@ -16,6 +16,7 @@ from ._codec import (BODY_BYTES_MAX, KEY_BYTES_MAX, NO_HASH, check_number, check
                      decode_change, encode_body, position_of)
 from ._engine import Engine
 from ._follow import Start
+from ._manual_ack import ManualAck
 from ._request import Reply, Request
 from .errors import Refused, Truncated, UsageError
 from .types import EPOCH, Change, Count, Expect, Head, Page, Result, Status, Write
@@ -355,9 +356,11 @@ def check_consumer(consumer: Any, hold: Any) -> Tuple[str, int]:
     return consumer or "", 0 if hold is None else -(-check_seconds("hold", hold, 30 * 86400) // 1000)
 
 
-def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
+def check_follow(consumer: Any, hold: Any, manual_ack: bool = False, **given: Any) -> Start:
     fields = check_query(given)
     name, hold_s = check_consumer(consumer, hold)
+    if manual_ack and not name:
+        raise UsageError("manual_ack: can be used only with a consumer")
     others = [other for other in fields if fields[other] and other not in ("checkpoint", "tags", "cursor")]
     if fields.get("checkpoint") and others:
         raise UsageError("checkpoint: it can be combined with tags, cursor, consumer and hold, but not with %s"
@@ -365,4 +368,5 @@ def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
     terms = [tuple(fields.get(term) or ()) for term in ("tags", "all_tags", "no_tags")]
     return Start(terms[0], terms[1], terms[2], fields.get("since") or 0, fields.get("cursor") or "",
                  bool(fields.get("now")), name, hold_s, bool(fields.get("oldest")),
-                 fields.get("key") or "", fields.get("prefix") or "", bool(fields.get("checkpoint")))
+                 fields.get("key") or "", fields.get("prefix") or "", bool(fields.get("checkpoint")),
+                 acks=ManualAck() if manual_ack else None)

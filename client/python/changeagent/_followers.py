@@ -8,6 +8,7 @@ from typing import Any, Callable, Deque, Optional, Protocol, Set, TypeVar
 from ._engine import Engine
 from ._follow import Follower, Start, Stream
 from ._state_follow import StateFollower
+from .types import Token
 
 Event = TypeVar("Event", covariant=True)
 
@@ -31,7 +32,7 @@ class Source(Protocol[Event]):
 
 class FollowerCore(Source[Event], Protocol):
     def cursor(self) -> str: ...
-    def ack(self, now_ms: int) -> None: ...
+    def ack(self, now_ms: int, token: Optional[Token] = None) -> None: ...
 
 
 def open_follower(engine: Engine, stream: Stream, start: Start, work: Callable[[], object],

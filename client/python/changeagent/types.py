@@ -6,7 +6,7 @@ import datetime
 import json
 from typing import Any, List, Mapping, NamedTuple, Optional, Sequence, Union
 
-__all__ = ["Change", "Count", "Expect", "Head", "Page", "Reset", "Result", "StateEvent", "Status", "Synced",
+__all__ = ["Change", "Count", "Expect", "Head", "Page", "Reset", "Result", "StateEvent", "Status", "Synced", "Token",
            "WatchEvent", "Write"]
 
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
@@ -37,11 +37,18 @@ class Expect(NamedTuple):
     cursor: Optional[str] = None
 
 
+class Token(NamedTuple):
+    """Names a change or a Reset for the ack() of the follower that has delivered it."""
+
+    resets: int
+    id: int
+
+
 class Change:
     """One change. A change that was read from the log also has an id, a time and a hash."""
 
     __slots__ = ("data", "key", "tags", "type", "ctype", "headers", "delete",
-                 "id", "ts", "hash", "writer", "size", "_position")
+                 "id", "ts", "hash", "writer", "size", "_position", "_token")
 
     data: bytes
     key: Optional[str]       # the key that is changed; get(key=…) finds the newest change of a key
@@ -55,6 +62,7 @@ class Change:
     hash: bytes              # the hash of the log up to this change; equal hashes mean equal logs
     writer: bytes            # first half of the writer's public key; empty if the writer had no key
     size: int                # the size of the data in bytes, even if the read omitted the data
+    _token: Token
 
     def __init__(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (),
                  type: int = 0, ctype: str = "", headers: Optional[Mapping[str, str]] = None,
@@ -74,6 +82,11 @@ class Change:
     def cursor(self) -> str:
         """The position after this change. A follower can resume from it at any node, with any client library."""
         return "%s.%d.%s" % (self._position, self.id, self.hash.hex()) if self._position else ""
+
+    @property
+    def token(self) -> Optional[Token]:
+        """The argument for Follower.ack(). It is None unless the follower has `manual_ack`."""
+        return getattr(self, "_token", None)
 
     @property
     def time(self) -> datetime.datetime:
@@ -108,6 +121,7 @@ class Reset:
     """An event that tells you to discard your local copy of the keys and its cursor. The full state follows."""
 
     id: int = 0  # when following the log, the change id at which the new state was taken; always 0 for a watch
+    token: Optional[Token] = dataclasses.field(default=None, compare=False, repr=False)  # see Change.token
 
 
 class Synced(NamedTuple):

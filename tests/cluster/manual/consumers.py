@@ -9,9 +9,9 @@ import sys
 
 from kit.checkpoints import Maker, listed
 from kit.commands import execute
-from kit.consumers import wait_position
+from kit.consumers import places, wait_position
 from kit.files import directory_in, text_of
-from kit.harness import PATIENCE_S, check, put_map, tool, wait_for
+from kit.harness import PATIENCE_S, ROOT, check, put_map, tool, wait_for
 from kit.manual import blocks, compile_example
 from kit.nodes import one_node
 from kit.retention import trim_past
@@ -180,3 +180,17 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
     query = re.search(r'^sqlite3 s.sqlite "(.*)"', page, re.M).group(1)
     rows = dict(sqlite3.connect(os.path.join(sandbox.dir, "s.sqlite")).execute(query))
     check(rows == lamps.state, "%r" % rows)
+
+
+def test_a_batch_that_fails_is_delivered_again(sandbox):
+    node, database = one_node(sandbox), sqlite3.connect(os.path.join(sandbox.dir, "orders.db"), timeout=PATIENCE_S)
+    command = [sys.executable, "-B", "-c", *blocks("docs/consumers.md", "python")]
+    options = {"cwd": sandbox.dir, "env": dict(environment(node), PYTHONPATH=os.path.join(ROOT, "client", "python"))}
+    database.execute("CREATE TABLE orders (id INTEGER PRIMARY KEY CHECK (id != 10), data)")
+    put_map(node.places()["api"], {"changes": [{"tags": ["orders"], "data": "x"}] * 10})
+    check("IntegrityError" in execute(*command, **options).stderr, "the insert has not failed")
+    check(places(node)["warehouse"][0] == 0, repr(places(node)))
+    database.execute("DROP TABLE orders")
+    sandbox.run(command, **options)
+    wait_position(node, "warehouse", 10)
+    check(database.execute("SELECT count(*) FROM orders").fetchone() == (10,), "a change is lost")

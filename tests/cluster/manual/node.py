@@ -9,6 +9,7 @@ import urllib.request
 from kit.backups import backup, restore_in_place
 from kit.changes import must_put
 from kit.checkpoints import Maker
+from kit.consumers import places
 from kit.files import directory_in, read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, check, put_map, read_json, status, tool, wait_for
 from kit.manual import blocks
@@ -44,7 +45,8 @@ class Examples:
         os.mkdir(os.path.join(sandbox.dir, "node_modules"))
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
         texts = [*blocks("docs/node.md", "js")[:-1], read_text(ROOT, "docs/examples/lamps.mjs"), OUTCOME]
-        for name, text in zip(("read", "flags", "watch", "checkpoint", "follow", "outcome"), texts, strict=True):
+        for name, text in zip(("read", "flags", "watch", "pipeline", "checkpoint", "follow", "outcome"), texts,
+                              strict=True):
             write_file(os.path.join(sandbox.dir, name + ".mjs"),
                        re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text).replace("8080", str(self.port)))
 
@@ -170,3 +172,13 @@ def test_node_example_starts_from_a_checkpoint(sandbox):
     Maker(sandbox, [examples.node], "maker", directory_in(sandbox, "store")).must("checkpoint_listed")
     output = examples.run("checkpoint")
     check(output == "{ 'lamp/2': 'on', 'lamp/stop': 'yes' }\n", output)
+
+
+def test_a_pipeline_resumes_at_the_change_that_failed(sandbox):
+    examples = Examples(sandbox)
+    examples.put([{"tags": ["orders"], "data": json.dumps({"item": number}) if number != 3 else "not JSON"}
+                  for number in range(1, 41)])
+    for _ in range(2):
+        check(examples.start("pipeline").wait(PATIENCE_S) == 1, "the pipeline has not failed")
+        check(places(examples.node)["files"][0] == 2, repr(places(examples.node)))
+    check(read_text(sandbox.dir, "orders.txt") == "1\n2\n", read_text(sandbox.dir, "orders.txt"))

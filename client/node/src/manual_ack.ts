@@ -1,0 +1,45 @@
+/** Decides which position a named consumer may store if the application acknowledges its changes by itself. Pure.
+ *
+ * Between two resets, the ids of the delivered changes ascend, so one id covers all before it. A reset counts as id 0. It
+ * is followed by the rows of a state, which give no position until all of them are acknowledged. */
+import { UsageError } from "./errors.js";
+import type { Token } from "./types.js";
+
+/** Counted over all followers, so that a token fits only its own. */
+let resets = 0;
+
+export class ManualAck {
+  #resets = ++resets;
+  #delivered = -1;
+  #acked = -1;
+  /** The last row of the state, and the position that it reaches. */
+  #stateLast = -1;
+  #stateEnd = -1;
+
+  onReset(): Token {
+    [this.#resets, this.#delivered, this.#acked, this.#stateEnd] = [++resets, -1, -1, -1];
+    return this.onChange(0, true);
+  }
+
+  /** Call this for every change that is delivered. */
+  onChange(id: number, isState: boolean): Token {
+    if (this.#acked >= this.#delivered) this.#acked = id - 1;
+    if (isState) this.#stateLast = id;
+    else if (this.#delivered === this.#stateLast) this.#stateEnd = id - 1;
+    this.#delivered = id;
+    return { resets: this.#resets, id };
+  }
+
+  /** Ignores a token from before a reset, or of another follower. */
+  take(token: Token | undefined): void {
+    if (token === undefined) return;
+    if (typeof token?.resets !== "number") throw new UsageError("ack: expected the token of a change");
+    if (token.resets === this.#resets && token.id > this.#acked && token.id <= this.#delivered) this.#acked = token.id;
+  }
+
+  /** Lowers the follower's `position` to the one that may be stored. Returns -1 if there is none. */
+  limit(position: number): number {
+    if (this.#acked >= this.#delivered) return position;
+    return this.#acked >= this.#stateLast ? Math.max(this.#acked, this.#stateEnd) : -1;
+  }
+}

@@ -1,0 +1,55 @@
+"""Decides which position a named consumer may store if the application acknowledges its changes by itself. Pure.
+
+Between two resets, the ids of the delivered changes ascend, so one id covers all before it. A reset counts as id 0. It
+is followed by the rows of a state, which give no position until all of them are acknowledged."""
+from __future__ import annotations
+
+import itertools
+from typing import Optional
+
+from .errors import UsageError
+from .types import Token
+
+_RESETS = itertools.count(1)  # counted over all followers, so that a token fits only its own
+
+
+class ManualAck:
+    def __init__(self) -> None:
+        self._begin()
+
+    def _begin(self) -> None:
+        self._resets, self._delivered, self._acked = next(_RESETS), -1, -1
+        self._state_last = self._state_end = -1  # the last row of the state, and the position that it reaches
+
+    def on_reset(self) -> Token:
+        self._begin()
+        return self.on_change(0, True)
+
+    def on_change(self, id: int, is_state: bool) -> Token:
+        """Call this for every change that is delivered."""
+        if self._acked >= self._delivered:
+            self._acked = id - 1
+        if is_state:
+            self._state_last = id
+        elif self._delivered == self._state_last:
+            self._state_end = id - 1
+        self._delivered = id
+        return Token(self._resets, id)
+
+    def take(self, token: Optional[Token], position: int) -> None:
+        """Without a token, acknowledges all up to `position`. Ignores a token from before a reset, or of another
+        follower."""
+        if token is None or token.resets == self._resets:
+            self._acked = max(self._acked, min(position if token is None else token.id, self._delivered))
+
+    def limit(self, position: int) -> int:
+        """Lowers the follower's `position` to the one that may be stored. Returns -1 if there is none."""
+        if self._acked >= self._delivered:
+            return position
+        return max(self._acked, self._state_end) if self._acked >= self._state_last else -1
+
+
+def check_token(token: object) -> Optional[Token]:
+    if token is None or isinstance(token, Token):
+        return token
+    raise UsageError("ack: expected the token of a change, not %s" % type(token).__name__)

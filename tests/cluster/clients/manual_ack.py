@@ -1,0 +1,105 @@
+"""Consumers with manual acknowledgment are killed inside a batch, across real trims and failovers.
+tests/conformance/scenarios.toml has the cases that need neither."""
+from kit.changes import write, write_many
+from kit.consumers import consumer_rows
+from kit.forks import LANGUAGES, check_next, force, open_followers, take, two_sites
+from kit.harness import ask_until, check, wait_for
+from kit.nodes import one_node
+from kit.retention import trim_with_noise
+
+
+def start(sandbox, nodes, **options):
+    """Starts a consumer in each library, which is named after its language."""
+    drivers = open_followers(sandbox, nodes, 0)
+    for language, driver in drivers.items():
+        driver.call("unfollow")
+        driver.call("follow", consumer=language, manual_ack=True, **options)
+    return drivers
+
+
+def call(drivers, name, **fields):
+    for driver in drivers.values():
+        check(driver.call(name, **fields)["result"] == "ok", name)
+
+
+def kill(drivers):
+    for driver in drivers.values():
+        driver.process.kill()
+        driver.process.wait()
+
+
+def positions(node):
+    return [row.get("position", 0) for row in consumer_rows(node)]
+
+
+def wait_stored(drivers, node, position):
+    def is_stored():
+        check(not any(reply["rows"] for reply in take(drivers, 0, ms=50).values()), "a change too many")
+        return positions(node) == [position] * len(LANGUAGES)
+    wait_for("the position %d" % position, is_stored)
+
+
+def check_events(drivers, *events):
+    for language, reply in take(drivers, len(events)).items():
+        found = ["reset" if "reset" in row else row["id"] for row in reply["rows"]]
+        check(found == list(events), "%s: %r" % (language, reply))
+
+
+def test_a_trimmed_batch_is_an_error_or_a_reset(sandbox):
+    node = one_node(sandbox)
+    write(node, *({"key": key, "tags": ["a"], "data": "x"} for key in "abcd"))
+    drivers = start(sandbox, [node], tags=["a"])
+    check_events(drivers, 1, 2, 3, 4)
+    call(drivers, "ack", through=2)
+    wait_stored(drivers, node, 2)
+    trim_with_noise(node, 4)
+    kill(drivers)
+    drivers = start(sandbox, [node], tags=["a"])
+    for language, reply in take(drivers, 1).items():
+        check(reply.get("name") == "E_TRUNCATED" and not reply["rows"], "%s: %r" % (language, reply))
+    kill(drivers)
+
+    state = ["reset", 1, 2, 3, 4]
+    for is_whole in False, True:
+        drivers = start(sandbox, [node], tags=["a"], checkpoint=True)
+        check_events(drivers, *state)
+        last = write(node, {"key": "after%d" % is_whole, "tags": ["a"], "data": "x"})
+        check_events(drivers, last)
+        call(drivers, "ack", through=len(state) if is_whole else len(state) - 1)
+        call(drivers, "close")
+        check(positions(node) == ([last - 1] * len(LANGUAGES) if is_whole else []), repr(positions(node)))
+        state.append(last)
+    check_events(start(sandbox, [node], tags=["a"], checkpoint=True), last)
+
+
+def test_a_batch_survives_a_failover_that_loses_nothing(sandbox):
+    old, new = two_sites(sandbox)
+    drivers = start(sandbox, [old, new])
+    check_next(drivers, 10, 10)
+    call(drivers, "ack", through=3)
+    wait_stored(drivers, new, 3)
+    new.stop()
+    old.kill()
+    force(new)
+    check_next(drivers, 1, write(new, {"data": "next"}))
+    call(drivers, "ack", through=6)
+    wait_stored(drivers, new, 6)
+    kill(drivers)
+    check_events(start(sandbox, [new]), *range(7, 12))
+
+
+def test_a_token_does_not_cover_the_changes_that_reuse_its_id(sandbox):
+    old, new = two_sites(sandbox)
+    drivers = start(sandbox, [old, new], checkpoint=True)
+    check_events(drivers, "reset", *range(1, 11))
+    call(drivers, "ack")
+    wait_stored(drivers, new, 10)
+    new.stop()
+    check_next(drivers, 2, write_many(old, 2, "a", key="discarded"))
+    old.kill()
+    force(new)
+    ask_until(new.places()["api"], "head", "head_is", min_id=write_many(new, 3, "a", key="new"))
+    check_events(drivers, "reset", *range(1, 14))
+    call(drivers, "ack", through=13)  # the discarded change 12
+    call(drivers, "close")
+    check_events(start(sandbox, [new], checkpoint=True), "reset", *range(1, 14))
