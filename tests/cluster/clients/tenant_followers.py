@@ -15,7 +15,7 @@ from kit.nodes import one_node, wait_level
 from kit.releases import LEVELS, VERSION_1_2, older_programs, start_with
 from kit.retention import trim_with_noise, wait_first_id
 
-PAGE_ROWS = 2000  # a follower may read this many current values before it delivers its reset
+PAGE_ROWS = 10000  # a follower may read this many current values before it delivers its reset
 
 
 def value(key, data, tag="shop/x"):
