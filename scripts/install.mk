@@ -159,9 +159,12 @@ python-package:
 	@/usr/bin/python3 -W ignore -c 'import setuptools.build_meta as backend; backend.build_wheel("build/packages")' >/dev/null
 
 # make node-package   Build the .tgz of the Node library into build/packages/.
+# npm always packs the README.md beside package.json, so the package is put together elsewhere.
 node-package: node-library
-	@rm -f build/packages/*.tgz && mkdir -p build/packages
-	@npm pack --silent --ignore-scripts --pack-destination build/packages >/dev/null
+	@rm -rf build/packages/*.tgz build/npm && mkdir -p build/packages build/npm
+	@cp -r --parents package.json LICENSE $$(node -p 'require("./package.json").files.join(" ")') build/npm
+	@cp client/node/README.md build/npm && cd build/npm && npm pkg delete scripts && \
+		npm pack --silent --pack-destination ../packages >/dev/null
 
 .PHONY: systemd-test
 # make systemd-test   Install, run and remove the packages in Debian containers. Needs root.
