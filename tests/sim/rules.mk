@@ -23,10 +23,3 @@ sim:
 .PHONY: sim-long
 sim-long:
 	@$(MAKE) --no-print-directory sim SIM_VARIANT=plain SEEDS=$(or $(SEEDS),3000) STARTS=$(or $(STARTS),1000)
-
-# make sim-record RECORD=file SEEDS=n  Continue a long simulation for SECONDS (100), and keep its totals in the file.
-.PHONY: sim-record
-sim-record:
-	@$(MAKE) --no-print-directory -s build/plain/tests/sim/sim
-	@build/plain/tests/sim/sim --record $(RECORD) --seeds $(or $(SEEDS),100000) \
-		--seconds $(or $(SECONDS),100) --from $(or $(FROM),1)

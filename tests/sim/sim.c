@@ -3,12 +3,9 @@
  *   sim [--trace FILE] --seed N
  *                             one run, each transition told; each step of each core into FILE
  *   sim --seeds N             N runs, from --from N (1) on, in --jobs N (1) processes
- *   sim --seeds N --record F  the same in slices: goes on where F stands, for --seconds N (100),
- *                             and tells the sums of all; again until N are done
  *   sim --scenarios N         what has to happen within its time, N times each
  *   sim --cells 1             each membership change, with a crash at each step of it */
 #include "tests/sim/membership_crashes.h"
-#include "tests/sim/record.h"
 #include "tests/sim/run.h"
 #include "tests/sim/scenarios.h"
 
@@ -17,14 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { JOBS_MAX = 64 };
 
 struct order {
-    uint64_t from, seeds, jobs, seconds;
-    const char *record;
+    uint64_t from, seeds, jobs;
 };
 
 static uint64_t running; /* the seed */
@@ -126,45 +121,6 @@ static int run_seeds(const struct order *order)
     return sum_up(&tally, order->from);
 }
 
-/* Of the processor. */
-static uint64_t cpu_ms(void)
-{
-    return (uint64_t)clock() * 1000 / CLOCKS_PER_SEC;
-}
-
-static uint64_t wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-static int run_slice(const struct order *order)
-{
-    static struct record record;
-    uint64_t hash;
-    if (!record_load(&record, order->record, order->from)) {
-        fprintf(stderr, "sim: %s is no record of this build\n", order->record);
-        return 2;
-    }
-    struct tally *tally = &record.tally;
-    uint64_t end = wall_ms() + order->seconds * 1000;
-    while (tally->seeds < order->seeds && wall_ms() < end) {
-        running = record.next++;
-        run_seed(running, RUN_QUIET, tally, &hash);
-    }
-    record.cpu_ms += cpu_ms();
-    if (!record_save(&record, order->record)) {
-        fprintf(stderr, "sim: %s cannot be written\n", order->record);
-        return 2;
-    }
-    int result = sum_up(tally, record.next - 1);
-    printf("sim: next=%llu cpu_seconds=%llu simulated hours per hour of processor: %.0f\n",
-           (unsigned long long)record.next, (unsigned long long)record.cpu_ms / 1000,
-           (double)tally->ms / ((double)record.cpu_ms + 1));
-    return result;
-}
-
 static int run_one(uint64_t seed)
 {
     struct tally tally = {0};
@@ -175,7 +131,7 @@ static int run_one(uint64_t seed)
 
 int main(int argc, char **argv)
 {
-    struct order order = {.from = 1, .jobs = 1, .seconds = 100};
+    struct order order = {.from = 1, .jobs = 1};
     signal(SIGABRT, on_abort);
     for (int i = 1; i + 1 < argc; i += 2) {
         uint64_t number = strtoull(argv[i + 1], NULL, 10);
@@ -185,10 +141,6 @@ int main(int argc, char **argv)
             order.jobs = number;
         else if (strcmp(argv[i], "--seeds") == 0)
             order.seeds = number;
-        else if (strcmp(argv[i], "--seconds") == 0)
-            order.seconds = number;
-        else if (strcmp(argv[i], "--record") == 0)
-            order.record = argv[i + 1];
         else if (strcmp(argv[i], "--trace") == 0)
             lines_open(argv[i + 1]);
         else if (strcmp(argv[i], "--seed") == 0)
@@ -199,8 +151,8 @@ int main(int argc, char **argv)
             return cells_run() ? 0 : 1;
     }
     if (order.seeds > 0)
-        return order.record ? run_slice(&order) : run_seeds(&order);
-    fprintf(stderr, "usage: sim [--from N] [--jobs N] --seeds N [--record FILE [--seconds N]] | "
+        return run_seeds(&order);
+    fprintf(stderr, "usage: sim [--from N] [--jobs N] --seeds N | "
                     "[--trace FILE] --seed N | --scenarios N | --cells 1\n");
     return 2;
 }
