@@ -1,4 +1,5 @@
 """The followers of each library get their state from current values, and defer their positions while they are idle."""
+import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 
@@ -6,10 +7,12 @@ import msgpack
 import zmq
 from kit.backups import restore_in_place
 from kit.changes import deletion, write, write_many
-from kit.commands import CHANGEAGENT, cli
+from kit.clocks import set_clock
+from kit.commands import CHANGEAGENT, cli, command
 from kit.consumers import consumer_rows, place, report_many
 from kit.credentials import Client, start_keyed_nodes
 from kit.forks import LANGUAGES, open_followers, take
+from kit.gateway import Gateway
 from kit.harness import check, run_tool, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
 from kit.releases import LEVELS, VERSION_1_2, older_programs, start_with
@@ -196,6 +199,20 @@ def test_idle_tenants_defer_their_positions(sandbox):
     check(rollout.returncode == 0, "the rollout failed: %r" % positions(node, "shop."))
     for socket in sockets:
         socket.close()
+
+
+def test_a_rollout_asks_for_positions_before_it_takes_a_follower_for_silent(sandbox):
+    _, (node,) = start_keyed_nodes(sandbox, 1)
+    place(node, "retired", 0)
+    set_clock(node, 600)
+    report_many(node, ["idle%d" % number for number in range(51)], position=0)
+    set_clock(node, 720)
+    last = write_many(node, 1, "other")
+    counts = Gateway(sandbox, [node]).json("GET", "/rollout?change=%d&seen-within=60" % last)
+    check((counts["behind"], counts["ignored"]) == (51, 1), repr(counts))
+    place(node, "idle0", last)
+    counts = json.loads(command(node, "rollout", str(last), "--seen-within", "1m", "-o", "json"))
+    check((counts["has"], counts["ignored"]) == (1, 51), repr(counts))
 
 
 def test_the_node_library_of_1_2_accepts_the_pages(sandbox, monkeypatch):
