@@ -17,7 +17,8 @@ struct listing {
     struct consumer_expiry expiry;
     struct table_context log;
     struct bytes rows;
-    bool has_late_follower; /* one that is listed as behind has no hold, so it can defer */
+    /* Even one with a hold may have deferred, because it does not notice when the hold is set. */
+    bool has_late_follower;
     struct message_consumer_page_read *reply;
 };
 
@@ -113,8 +114,7 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
             TRY(decide(listing, &row, &state));
         if (request->change > 0 && state == NULL)
             return listing->reply->count > 0 ? ERR_NONE : ERR_BUSY;
-        listing->has_late_follower |=
-            !row.has_prefix && row.hold_s == 0 && row.position < request->change;
+        listing->has_late_follower |= !row.has_prefix && row.position < request->change;
         consumer_listing_encode(&listing->log, &row,
                                 consumer_expiry_lockout(&listing->expiry, &row), state,
                                 &listing->rows);

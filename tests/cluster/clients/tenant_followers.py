@@ -14,6 +14,7 @@ from kit.credentials import Client, start_keyed_nodes
 from kit.forks import LANGUAGES, open_followers, take
 from kit.gateway import Gateway
 from kit.harness import check, run_tool, wait_for, wait_leader
+from kit.keys import expect
 from kit.nodes import one_node, wait_level
 from kit.releases import LEVELS, VERSION_1_2, older_programs, start_with
 from kit.retention import trim_with_noise, wait_first_id
@@ -213,6 +214,14 @@ def test_a_rollout_asks_for_positions_before_it_takes_a_follower_for_silent(sand
     place(node, "idle0", last)
     counts = json.loads(command(node, "rollout", str(last), "--seen-within", "1m", "-o", "json"))
     check((counts["has"], counts["ignored"]) == (1, 51), repr(counts))
+
+
+def test_a_follower_with_a_hold_is_asked_for_its_position(sandbox):
+    """If an operator has set the hold, a deferring follower learns of it only when it next stores its position."""
+    node = one_node(sandbox)
+    report_many(node, ["idle%d" % number for number in range(51)], position=0, hold_s=600)
+    page = expect(node, "consumer_page", change=write_many(node, 1, "other"), pattern="idle0")
+    check(page.get("settling"), repr(page))
 
 
 def test_the_node_library_of_1_2_accepts_the_pages(sandbox, monkeypatch):
