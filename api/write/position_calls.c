@@ -8,6 +8,10 @@
 
 enum { COUNT_MS = 1000 };
 
+/* Nobody defers below this feature level, because a command may read from a member that proposes no
+ * calls. */
+enum { DEFERRAL_LEVEL = SETTINGS_LEVEL_FORK_MARKS };
+
 /* Stops counting when there are enough. */
 static uint32_t count_tenants(struct api *api)
 {
@@ -44,7 +48,8 @@ void position_calls_tick(struct api *api)
     struct deferral *deferral = &api->deferral;
     struct entry call = {.born = api->state.ts};
     if (api_now_ms(api) >= deferral->next_count_ms) {
-        deferral->tenants = count_tenants(api);
+        deferral->tenants =
+            api->state.settings.feature_level >= DEFERRAL_LEVEL ? count_tenants(api) : 0;
         deferral->next_count_ms = api_now_ms(api) + COUNT_MS;
     }
     if (!deferral->is_asked || api->state.settings.feature_level < SETTINGS_LEVEL_CONSUMER_SET)

@@ -224,6 +224,19 @@ def test_a_follower_with_a_hold_is_asked_for_its_position(sandbox):
     check(page.get("settling"), repr(page))
 
 
+def test_nobody_defers_beside_an_older_node(sandbox):
+    """A rollout that reads from that node could not ask for the positions."""
+    _, nodes = start_keyed_nodes(sandbox, 2, older_programs(VERSION_1_2))
+    nodes[0].kill()
+    nodes[0].start()
+    wait_leader(nodes)
+    sockets = start_idle_tenants(nodes[0], 51)
+    page = Client(nodes[0].keyed, "idle0").ask("list", now=True, block_ms=1500, can_defer=True)  # it counts each second
+    check(page["verb"] == "list_is" and not page.get("may_defer"), repr(page))
+    for socket in sockets:
+        socket.close()
+
+
 def test_the_node_library_of_1_2_accepts_the_pages(sandbox, monkeypatch):
     """It checks the type of a field by its name, whichever reply has it."""
     node = one_node(sandbox)
