@@ -26,7 +26,8 @@ enum {
     SPARE_CONNECTIONS = 64,
     /* Room for connections that were shut down, but that libmicrohttpd has not closed yet. */
     CLOSING_CONNECTIONS = 64,
-    DISCARDED_MAX = 1 << 30, /* an oversized body is read and discarded up to this many bytes */
+    DISCARDED_MAX = 1 << 30,     /* an oversized body is read and discarded up to this many bytes */
+    CLIENT_CA_BYTES = 256 << 10, /* the text of tls_client_ca that all daemons together may parse */
 };
 
 /* ---- replies -----------------------------------------------------------------------------------
@@ -349,6 +350,13 @@ static enum err add_daemon(struct http_server *server)
     return options->certificate != NULL ? ERR_CONFIG : ERR_SYSTEM;
 }
 
+/* Each daemon keeps its own copy of the client CAs, in about 20 times the size of their text. */
+static uint64_t daemons_max(const struct http_server_options *options)
+{
+    size_t size = options->client_ca != NULL ? strlen(options->client_ca) : 0;
+    return min_u64(1 + CLIENT_CA_BYTES / (size + 1), HTTP_DAEMONS_MAX);
+}
+
 enum err http_server_open(struct http_server *server, struct gateway *gateway,
                           const struct http_server_options *options)
 {
@@ -360,7 +368,7 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
     server->port = listen_socket_port(fd);
     TRY(http_daemons_open(&server->daemons, fd,
                           capacity + SPARE_CONNECTIONS + CLOSING_CONNECTIONS));
-    for (uint32_t i = 0; i < HTTP_DAEMONS_MAX && i * HTTP_DAEMON_CONNECTIONS < capacity; i++)
+    for (uint32_t i = 0; i < daemons_max(options) && i * HTTP_DAEMON_CONNECTIONS < capacity; i++)
         TRY(add_daemon(server));
     return http_loop_open(&gateway->loop, &server->daemons);
 }

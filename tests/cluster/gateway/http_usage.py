@@ -10,6 +10,7 @@ import urllib.request
 import warnings
 
 from kit.commands import execute
+from kit.files import read_text, write_file
 from kit.gateway import JSON, Gateway, new_token, token_flags
 from kit.harness import PATIENCE_S, check, tool, wait_for
 from kit.machine import need_program
@@ -217,6 +218,22 @@ def test_gateway_requires_tls_1_2(sandbox):
     got = [ask("clientAuth", version) for version in ("TLSv1", "TLSv1_1", "TLSv1_2", "TLSv1_3")]
     check(got == [None, None, 200, 200], "%r" % got)
     check(ask("clientAuth", body=b"1" * (16 << 20)) == 413, "a body that is too large")
+
+
+def test_gateway_keeps_one_copy_of_a_large_bundle_of_authorities(sandbox):
+    need_program("openssl")
+    execute("bash", "-ec", CERTIFICATES, cwd=sandbox.dir, code=0)
+    node, server = one_node(sandbox), os.path.join(sandbox.dir, "serverAuth")
+    model = ssl.PEM_cert_to_DER_cert(read_text(sandbox.dir, "ca.pem"))[:-2]  # GnuTLS would drop equal ones
+    bundle = write_file(os.path.join(sandbox.dir, "bundle.pem"),
+                        "".join(ssl.DER_cert_to_PEM_cert(model + end.to_bytes(2, "big")) for end in range(500)))
+
+    def memory_kib(connections):
+        gateway = Gateway(sandbox, [node], "--tls-cert", server + ".pem", "--tls-key", server + ".key",
+                          "--tls-client-ca", bundle, "--connections", connections, name="gateway" + connections)
+        return int(read_text("/proc/%d/status" % gateway.process.pid).split("VmRSS:")[1].split()[0])
+    few, many = memory_kib("32"), memory_kib("1024")
+    check(many < 1.5 * few, "the gateway takes %d KiB instead of %d" % (many, few))
 
 
 def test_gateway_serves_the_diagnostics_of_the_go_program(sandbox):
