@@ -12,6 +12,12 @@ enum { COUNT_MS = 1000 };
  * calls. */
 enum { DEFERRAL_LEVEL = SETTINGS_LEVEL_FORK_MARKS };
 
+bool position_calls_are_needed(const struct api *api)
+{
+    return api->state.settings.feature_level >= DEFERRAL_LEVEL &&
+           (api->authorities.count > 0 || api->state.clients.count > CONSUMER_DEFERRAL_COUNT);
+}
+
 /* Stops counting when there are enough. */
 static uint32_t count_tenants(struct api *api)
 {
@@ -48,11 +54,10 @@ void position_calls_tick(struct api *api)
     struct deferral *deferral = &api->deferral;
     struct entry call = {.born = api->state.ts};
     if (api_now_ms(api) >= deferral->next_count_ms) {
-        deferral->tenants =
-            api->state.settings.feature_level >= DEFERRAL_LEVEL ? count_tenants(api) : 0;
+        deferral->tenants = position_calls_are_needed(api) ? count_tenants(api) : 0;
         deferral->next_count_ms = api_now_ms(api) + COUNT_MS;
     }
-    if (!deferral->is_asked || api->state.settings.feature_level < SETTINGS_LEVEL_CONSUMER_SET)
+    if (!deferral->is_asked)
         return;
     random_fill(call.txid, TXID_SIZE);
     if (deferral_call(deferral, api_now_ms(api), &call))

@@ -218,10 +218,17 @@ def test_a_rollout_asks_for_positions_before_it_takes_a_follower_for_silent(sand
 
 def test_a_follower_with_a_hold_is_asked_for_its_position(sandbox):
     """If an operator has set the hold, a deferring follower learns of it only when it next stores its position."""
-    node = one_node(sandbox)
+    _, (node,) = start_keyed_nodes(sandbox, 1)
     report_many(node, ["idle%d" % number for number in range(51)], position=0, hold_s=600)
     page = expect(node, "consumer_page", change=write_many(node, 1, "other"), pattern="idle0")
     check(page.get("settling"), repr(page))
+
+
+def test_a_rollout_does_not_wait_in_a_cluster_without_tenants(sandbox):
+    node = wait_level(one_node(sandbox))
+    report_many(node, ["idle%d" % number for number in range(51)], position=0)
+    page = expect(node, "consumer_page", change=write_many(node, 1, "other"))
+    check(not page.get("settling"), "a command would wait for followers that cannot defer")
 
 
 def test_nobody_defers_beside_an_older_node(sandbox):
