@@ -73,6 +73,7 @@ bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct docto
     if (!is_silent)
         facts->checkpoints =
             result(ca_checkpoints(ca, &tables->checkpoints), &tables->checkpoints, &is_silent);
+    tables->machines.checks_relays = true;
     if (!is_silent && tables->known_consumers == NULL)
         facts->consumers = result(machine_list_read(&tables->machines, ca), consumers, &is_silent);
     if (facts->consumers != NULL)

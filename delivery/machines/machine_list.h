@@ -46,6 +46,7 @@ struct machine_list {
     /* If not NULL, list only machines for which this callback returns true. */
     bool (*includes)(const void *owner, const struct ca_consumer_info *info);
     const void *owner;
+    bool checks_relays; /* for machine_list_relay_state and `relays_silent` */
     struct presence_handles handles;
 
     struct machine *at; /* sorted by state, then by name */

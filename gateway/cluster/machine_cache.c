@@ -30,6 +30,7 @@ static struct machine_snapshot *read_snapshot(struct cluster_handle *handle)
         return NULL;
     struct machine_snapshot *snapshot = bytes_zeroed(1, sizeof *snapshot);
     snapshot->users = 1;
+    snapshot->list.checks_relays = true;
     enum ca_code code = machine_list_read(&snapshot->list, ca);
     if (code == CA_OK)
         return snapshot;
