@@ -1,21 +1,17 @@
 #include "client/c/follow/manual_ack.h"
 
-#include <stdatomic.h>
-
-static atomic_uint resets;
+#include "common/clock.h"
 
 void manual_ack_begin(struct manual_ack *acks)
 {
-    *acks = (struct manual_ack){.resets = (uint64_t)atomic_fetch_add(&resets, 1) + 1,
-                                .delivered = -1,
-                                .acked = -1,
-                                .state_last = -1,
-                                .state_end = -1};
+    *acks = (struct manual_ack){.delivered = -1, .acked = -1, .state_last = -1, .state_end = -1};
+    random_fill(&acks->resets, sizeof acks->resets);
 }
 
 void manual_ack_on_reset(struct manual_ack *acks)
 {
-    manual_ack_begin(acks);
+    acks->resets++;
+    acks->delivered = acks->acked = acks->state_end = -1;
     manual_ack_on_change(acks, 0, true);
 }
 

@@ -1,5 +1,5 @@
 /* manual_ack.h - decides which position a named consumer may store if the program acknowledges its
- * changes by itself. Pure.
+ * changes by itself.
  *
  * Between two resets, the ids of the returned changes ascend, so one id covers all before it. A
  * reset counts as id 0. It is followed by the rows of a state, which give no position until all of
@@ -11,7 +11,7 @@
 
 /* The ids are -1 while there is none. */
 struct manual_ack {
-    uint64_t resets; /* counted over all followers, so that a token fits only its own */
+    uint64_t resets; /* counted from a random number, so that a token fits only its follower */
     int64_t delivered, acked;
     int64_t state_last; /* the last row of the state */
     int64_t state_end;  /* the position that acknowledging `state_last` reaches */

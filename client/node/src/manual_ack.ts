@@ -1,15 +1,14 @@
-/** Decides which position a named consumer may store if the application acknowledges its changes by itself. Pure.
+/** Decides which position a named consumer may store if the application acknowledges its changes by itself.
  *
  * Between two resets, the ids of the delivered changes ascend, so one id covers all before it. A reset counts as id 0. It
  * is followed by the rows of a state, which give no position until all of them are acknowledged. */
+import { randomInt } from "node:crypto";
 import { UsageError } from "./errors.js";
 import type { Token } from "./types.js";
 
-/** Counted over all followers, so that a token fits only its own. */
-let resets = 0;
-
 export class ManualAck {
-  #resets = ++resets;
+  /** Counted from a random number, so that a token fits only its follower, even after a restart. */
+  #resets = randomInt(2 ** 47);
   #delivered = -1;
   #acked = -1;
   /** The last row of the state, and the position that it reaches. */
@@ -17,7 +16,7 @@ export class ManualAck {
   #stateEnd = -1;
 
   onReset(): Token {
-    [this.#resets, this.#delivered, this.#acked, this.#stateEnd] = [++resets, -1, -1, -1];
+    [this.#resets, this.#delivered, this.#acked, this.#stateEnd] = [this.#resets + 1, -1, -1, -1];
     return this.onChange(0, true);
   }
 

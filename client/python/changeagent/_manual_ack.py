@@ -1,28 +1,26 @@
-"""Decides which position a named consumer may store if the application acknowledges its changes by itself. Pure.
+"""Decides which position a named consumer may store if the application acknowledges its changes by itself.
 
 Between two resets, the ids of the delivered changes ascend, so one id covers all before it. A reset counts as id 0. It
 is followed by the rows of a state, which give no position until all of them are acknowledged."""
 from __future__ import annotations
 
-import itertools
+import os
 from typing import Optional
 
 from .errors import UsageError
 from .types import Token
 
-_RESETS = itertools.count(1)  # counted over all followers, so that a token fits only its own
-
 
 class ManualAck:
     def __init__(self) -> None:
-        self._begin()
-
-    def _begin(self) -> None:
-        self._resets, self._delivered, self._acked = next(_RESETS), -1, -1
+        # Counted from a random number, so that a token fits only its follower, even after a restart.
+        self._resets = int.from_bytes(os.urandom(6), "big")
+        self._delivered = self._acked = -1
         self._state_last = self._state_end = -1  # the last row of the state, and the position that it reaches
 
     def on_reset(self) -> Token:
-        self._begin()
+        self._resets += 1
+        self._delivered = self._acked = self._state_end = -1
         return self.on_change(0, True)
 
     def on_change(self, id: int, is_state: bool) -> Token:

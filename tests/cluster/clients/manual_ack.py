@@ -1,11 +1,39 @@
 """Consumers with manual acknowledgment are killed inside a batch, across real trims and failovers.
 tests/conformance/scenarios.toml has the cases that need neither."""
+import os
+import sys
+
 from kit.changes import write, write_many
+from kit.commands import execute
 from kit.consumers import consumer_rows
 from kit.forks import LANGUAGES, check_next, force, open_followers, take, two_sites
 from kit.harness import ask_until, check, wait_for
+from kit.node_library import NODE_LIBRARY, plain_node
 from kit.nodes import one_node
+from kit.python_library import LIBRARY
 from kit.retention import trim_with_noise
+
+# Each reads three changes, acknowledges the token that it gets as JSON, and prints the token of the last change.
+PYTHON = """
+import changeagent, json, sys
+with changeagent.Client(sys.argv[1]) as client:
+    follower, token = client.follow(consumer="python", manual_ack=True), json.loads(sys.argv[2])
+    changes = [follower.next() for _ in range(3)]
+    follower.ack(token and changeagent.Token(**token))
+    print(json.dumps(changes[-1].token._asdict()))
+"""
+NODE = """
+const client = new (await import(process.env.CHANGEAGENT_NODE)).Client(process.argv[1]);
+const follower = client.follow({ consumer: "node", manualAck: true }), changes = [];
+while (changes.length < 3) changes.push((await follower.next()).value);
+try {
+  follower.ack(JSON.parse(process.argv[2]) ?? undefined);
+  console.log(JSON.stringify(changes[2].token));
+} finally {
+  await client.close();
+}
+"""
+PROGRAMS = [sys.executable, "-B", "-c", PYTHON], ["node", "--input-type=module", "-e", NODE]
 
 
 def start(sandbox, nodes, **options):
@@ -103,3 +131,16 @@ def test_a_token_does_not_cover_the_changes_that_reuse_its_id(sandbox):
     call(drivers, "ack", through=13)  # the discarded change 12
     call(drivers, "close")
     check_events(start(sandbox, [new], checkpoint=True), "reset", *range(1, 14))
+
+
+def ack_in_new_process(program, node, token, code=0):
+    return execute(*program, node.places()["api"], token, code=code,
+                   env=dict(os.environ, PYTHONPATH=LIBRARY, CHANGEAGENT_NODE=NODE_LIBRARY))
+
+
+def test_a_token_of_another_process_is_ignored(sandbox):
+    node = plain_node(sandbox)
+    write_many(node, 3)
+    for program in PROGRAMS:
+        ack_in_new_process(program, node, ack_in_new_process(program, node, '{"resets": 0, "id": 0}').stdout)
+    check(positions(node) == [0, 0], repr(positions(node)))
