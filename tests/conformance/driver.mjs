@@ -71,7 +71,7 @@ const commands = {
     follower = client.follow({ ...query, manualAck, ...(allTags && { allTags }), ...(noTags && { noTags }),
       ...(holdS && { hold: holdS * 1000 }) });
   },
-  ack: ({ through }) => follower.ack(tokens[through - 1]),
+  ack: ({ through }) => (through ? follower.ack(tokens[through - 1]) : follower.ack()),
   unfollow: () => follower.close(),
   async skip({ count }) {
     for (let i = 0; i < count; i++) await follower.next();

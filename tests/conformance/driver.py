@@ -118,7 +118,7 @@ class Driver:
         self.follower = self.client.follow(**query) if self.wait is returned else self.wait(open_follower())
 
     def ack(self, through=0):
-        self.follower.ack(self.tokens[through - 1] if through else None)
+        self.follower.ack(*self.tokens[through - 1:through] if through else ())
 
     def unfollow(self):
         self.wait(self.follower.close())

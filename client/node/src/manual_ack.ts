@@ -29,9 +29,11 @@ export class ManualAck {
     return { resets: this.#resets, id };
   }
 
-  /** Ignores a token from before a reset, or of another follower. */
-  take(token: Token | undefined): void {
-    if (token === undefined) return;
+  /** Takes the arguments of ack(), or `last` if there are none. A token that is missing by mistake must not cover all
+   * changes. Ignores a token from before a reset, or of another follower. */
+  take(given: readonly (Token | undefined)[], last: Token | undefined): void {
+    if (given.length === 0 && last === undefined) return;
+    const token = given.length > 0 ? given[0] : last;
     if (typeof token?.resets !== "number") throw new UsageError("ack: expected the token of a change");
     if (token.resets === this.#resets && token.id > this.#acked && token.id <= this.#delivered) this.#acked = token.id;
   }

@@ -101,9 +101,9 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
 
   /** For a consumer, marks all received events as processed. With `manualAck`, the `token` of an event marks only those
    * up to it. A token from before a later reset is ignored. */
-  ack(token?: Token): void {
+  ack(...token: [token?: Token | undefined]): void {
     const { acks } = this.#start;
-    acks?.take(token ?? (this.#isUnreceived() ? this.#tokenBefore : this.#token));
+    acks?.take(token, this.#isUnreceived() ? this.#tokenBefore : this.#token);
     if (!acks && this.#isUnreceived()) return;
     if (this.#continuation && this.#start.consumer && !this.#client.isClosed) this.#openLog(this.#continuation);
     this.#follower?.advance();

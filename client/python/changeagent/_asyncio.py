@@ -15,7 +15,7 @@ from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_hist
 from ._engine import Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
-from ._manual_ack import check_token
+from ._manual_ack import ALL, check_token
 from ._mirror import AsyncMirror, Mirrors, Path, close_soon
 from ._options import find_access, find_endpoints, find_max_lag, find_timeout
 from ._replies import INDEX_PAUSE_MS
@@ -289,7 +289,7 @@ class _AsyncPositioned(_AsyncEvents[T]):
         """See Follower.cursor."""
         return self._core.cursor()
 
-    def ack(self, token: Optional[Token] = None) -> None:
+    def ack(self, token: Optional[Token] = ALL) -> None:
         """See Follower.ack."""
         self._core.ack(clock_ms(), check_token(token))
 

@@ -17,7 +17,7 @@ from ._engine import NEVER, Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._loop import Started, Waiter
-from ._manual_ack import check_token
+from ._manual_ack import ALL, check_token
 from ._mirror import Mirror, Mirrors, Path
 from ._options import find_access, find_endpoints, find_max_lag, find_timeout
 from ._replies import INDEX_PAUSE_MS
@@ -366,7 +366,7 @@ class _Positioned(_Events[T]):
         with self._session.loop.lock:
             return self._core.cursor()
 
-    def ack(self, token: Optional[Token] = None) -> None:
+    def ack(self, token: Optional[Token] = ALL) -> None:
         """For a consumer, marks all delivered changes as processed. With `manual_ack`, the `token` of a change or
         Reset marks only those up to it. A token from before a later Reset is ignored."""
         session = self._session

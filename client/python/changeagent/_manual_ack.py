@@ -10,6 +10,9 @@ from typing import Optional
 from .errors import UsageError
 from .types import Token
 
+# The default of ack(). It is not None, or a token that is missing by mistake would cover all changes.
+ALL = Token(-1, -1)
+
 
 class ManualAck:
     def __init__(self) -> None:
@@ -48,6 +51,8 @@ class ManualAck:
 
 
 def check_token(token: object) -> Optional[Token]:
-    if token is None or isinstance(token, Token):
-        return token
-    raise UsageError("ack: expected the token of a change, not %s" % type(token).__name__)
+    """Returns None for ALL."""
+    if isinstance(token, Token):
+        return None if token is ALL else token
+    raise UsageError("ack: expected the token of a change from a follower with manual_ack, not %s"
+                     % type(token).__name__)

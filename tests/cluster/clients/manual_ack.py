@@ -144,3 +144,11 @@ def test_a_token_of_another_process_is_ignored(sandbox):
     for program in PROGRAMS:
         ack_in_new_process(program, node, ack_in_new_process(program, node, '{"resets": 0, "id": 0}').stdout)
     check(positions(node) == [0, 0], repr(positions(node)))
+
+
+def test_a_missing_token_does_not_cover_all_changes(sandbox):
+    node = plain_node(sandbox)
+    write_many(node, 3)
+    for program in PROGRAMS:
+        check("expected the token" in ack_in_new_process(program, node, "null", code=1).stderr, "another error")
+    check(positions(node) == [0, 0], repr(positions(node)))
