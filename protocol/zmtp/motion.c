@@ -16,10 +16,15 @@ void motion_note_kernel_round_trip(struct motion *motion, const struct tcp_sampl
         (uint32_t)min_u64(sample->round_trip_ms, MOTION_ROUND_TRIP_MAX_MS);
 }
 
-uint32_t motion_allowance_ms(const struct motion *motion)
+uint32_t motion_round_trip_ms(const struct motion *motion)
 {
     uint64_t shown_ms = min_u64(motion->round_trips_ms[0], motion->round_trips_ms[1]);
-    return MOTION_ROUND_TRIPS * (uint32_t)max_u64(shown_ms, motion->kernel_round_trip_ms);
+    return (uint32_t)max_u64(shown_ms, motion->kernel_round_trip_ms);
+}
+
+uint32_t motion_allowance_ms(const struct motion *motion)
+{
+    return MOTION_ROUND_TRIPS * motion_round_trip_ms(motion);
 }
 
 void motion_note_written(struct motion *motion, uint64_t size, uint64_t now_ms)

@@ -31,7 +31,9 @@ struct motion {
 void motion_note_round_trip(struct motion *motion, uint64_t round_trip_ms);
 void motion_note_kernel_round_trip(struct motion *motion, const struct tcp_sample *sample);
 
-/* Returns the time to add to the silence timeout. A single slow reply does not raise it. */
+/* Return the round trip, and the time to add to the silence timeout. A single slow reply does not
+ * raise them. */
+uint32_t motion_round_trip_ms(const struct motion *motion);
 uint32_t motion_allowance_ms(const struct motion *motion);
 
 void motion_note_written(struct motion *motion, uint64_t size, uint64_t now_ms);

@@ -18,7 +18,8 @@ const calls = {
   },
   start(verb, nowMs) {
     const request = new Request(verb, verb === "put" ? { txid: Buffer.alloc(16), born: 0n } : {});
-    request.isPage = verb === "watch_keys";
+    request.isForFollower = verb === "list";
+    request.isPage = verb === "watch_keys" || request.isForFollower;
     request.isCall = !request.isPage;
     request.done = (_, reply) => ends.push(reply ? (reply.changes?.length ?? 0) : request.error.code);
     engine.start(request, nowMs);

@@ -50,7 +50,8 @@ class PythonDriver:
 
     def start(self, verb: str, now_ms: int) -> None:
         request = Request(verb, {"verb": verb, **({"txid": bytes(16), "born": 0} if verb == "put" else {})}, self.done)
-        request.is_page, request.is_call = verb == "watch_keys", verb != "watch_keys"
+        request.is_page, request.is_for_follower = verb in ("watch_keys", "list"), verb == "list"
+        request.is_call = not request.is_page
         self.engine.start(request, now_ms)
 
     def receive(self, slot: int, body: str, now_ms: int) -> None:
@@ -355,6 +356,19 @@ def test_pages_shrink_after_a_cut_and_grow_while_they_are_quick(driver: Driver) 
         play.reply("watch_page")
         play.start("watch_keys")
     assert [message["bytes"] // KIB for message in play.sent] == [0, 32, 32, 64, 128, 256, 512, 0, 0]
+
+
+def test_pages_of_a_follower_grow_only_while_round_trips_take_much_of_their_time(driver: Driver) -> None:
+    for rtt_ms, times_ms, limits in ((40, (50, 50, 50, 50, 50, 200, 400), [1, 2, 4, 8, 10, 10, 10, 8]),
+                                     (1, (2, 2), [1, 1, 1]), (100, (900, 900), [1, 1, 1])):
+        play = Play(driver, rtt_ms=rtt_ms)
+        play.start("list")
+        for took_ms in times_ms:
+            play.wait(took_ms)
+            play.reply("list_is")
+            play.start("list")
+        assert [message["limit"] // 1000 for message in play.sent] == limits
+        assert all(sent["bytes"] == (min(limit, 4) * MIB if limit > 1 else 0) for sent, limit in zip(play.sent, limits))
 
 
 def test_parts_that_do_not_fit_are_dropped(driver: Driver) -> None:

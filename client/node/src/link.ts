@@ -21,6 +21,8 @@ const REPLY_BYTES_MAX = 8 << 20;
 /** Nodes split a reply above this size into parts. Only older nodes send it in one piece. */
 export const PART_BYTES = 16 << 10;
 export const PAGE_BYTES_MIN = 32 << 10, PAGE_BYTES_MAX = 1 << 20;
+/** A follower that is at least DISTANT_MS away multiplies its pages, up to the limits of the protocol. */
+const DISTANT_MS = 10, PAGE_ROWS = 1000, LIST_ROWS_MAX = 10000, LIST_BYTES_MAX = 4 << 20;
 
 export class Link {
   roundTripMs = 0;
@@ -133,9 +135,25 @@ export class PageSize {
   bytes = PAGE_BYTES_MAX;
   /** Extra time to wait for a page, because an older node does not report transfer progress. */
   transferMs = 0;
+  #scale = 1;
 
   onLost(): void {
-    this.bytes = PAGE_BYTES_MIN;
+    [this.bytes, this.#scale] = [PAGE_BYTES_MIN, 1];
+  }
+
+  /** Returns the fields that give the size of a follower's page. */
+  ofFollower(): { limit: number; bytes: number } {
+    const isLarger = this.#scale > 1 && this.bytes === PAGE_BYTES_MAX;
+    return { limit: Math.min(this.#scale * PAGE_ROWS, LIST_ROWS_MAX),
+      bytes: isLarger ? Math.min(this.#scale * this.bytes, LIST_BYTES_MAX) : this.bytes % PAGE_BYTES_MAX };
+  }
+
+  /** Pages grow while round trips take much of their time. So they stay small, and need little memory, if the node is
+   * near, the link is narrow, or either side is busy. */
+  onFollowerPage(tookMs: number, roundTripMs: number): void {
+    const quickMs = roundTripMs >= DISTANT_MS ? roundTripMs + Math.min(3 * roundTripMs, SLOW_MS / 2) : 0;
+    if (tookMs < quickMs && this.#scale * PAGE_ROWS < LIST_ROWS_MAX) this.#scale *= 2;
+    else if (tookMs >= 2 * quickMs && this.#scale > 1) this.#scale /= 2;
   }
 
   /** Adjusts the extra waiting time after a large page has arrived in one piece. */

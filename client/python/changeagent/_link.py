@@ -6,7 +6,7 @@ a large reply in parts, and sends `working` messages while it receives a large r
 progress: they cannot have delayed another reply, and counting them would hide that a request was lost."""
 from __future__ import annotations
 
-from typing import List, Optional
+from typing import Dict, List, Optional
 
 LONG_AGO = -1 << 60
 # The initial and the maximum interval between unanswered hellos (handshake requests). The maximum is below 5 s, because
@@ -20,6 +20,8 @@ REMEMBER_MS = 600000                    # a link counts as slow for this long af
 QUIET_MS, PROOF_MS = 5000, 250          # a node that was silent for QUIET_MS must answer a hello within PROOF_MS
 REPLY_BYTES_MAX, PART_BYTES = 8 << 20, 16 << 10  # only an older node sends a reply above PART_BYTES in one piece
 PAGE_BYTES_MIN, PAGE_BYTES_MAX = 32 << 10, 1 << 20
+# A follower that is at least DISTANT_MS away multiplies its pages, up to the limits of the protocol.
+DISTANT_MS, PAGE_ROWS, LIST_ROWS_MAX, LIST_BYTES_MAX = 10, 1000, 10000, 4 << 20
 
 
 class Link:
@@ -128,9 +130,25 @@ class PageSize:
     def __init__(self) -> None:
         self.bytes = PAGE_BYTES_MAX
         self.transfer_ms = 0  # extra time to wait for a page, because an older node does not report transfer progress
+        self._scale = 1
 
     def on_lost(self) -> None:
-        self.bytes = PAGE_BYTES_MIN
+        self.bytes, self._scale = PAGE_BYTES_MIN, 1
+
+    def of_follower(self) -> Dict[str, int]:
+        """Returns the fields that give the size of a follower's page."""
+        is_larger = self._scale > 1 and self.bytes == PAGE_BYTES_MAX
+        return {"limit": min(self._scale * PAGE_ROWS, LIST_ROWS_MAX),
+                "bytes": min(self._scale * self.bytes, LIST_BYTES_MAX) if is_larger else self.bytes % PAGE_BYTES_MAX}
+
+    def on_follower_page(self, took_ms: int, round_trip_ms: int) -> None:
+        """Pages grow while round trips take much of their time. So they stay small, and need little memory, if the node
+        is near, the link is narrow, or either side is busy."""
+        quick_ms = round_trip_ms + min(3 * round_trip_ms, SLOW_MS // 2) if round_trip_ms >= DISTANT_MS else 0
+        if took_ms < quick_ms and self._scale * PAGE_ROWS < LIST_ROWS_MAX:
+            self._scale *= 2
+        elif took_ms >= 2 * quick_ms and self._scale > 1:
+            self._scale //= 2
 
     def on_whole_page(self, took_ms: int) -> None:
         """Adjusts the extra waiting time after a large page has arrived in one piece."""

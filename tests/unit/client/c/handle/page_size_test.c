@@ -18,3 +18,13 @@ TEST(only_quick_pages_let_the_size_grow_back)
 }
 
 TEST_MAIN()
+
+TEST(pages_grow_only_while_round_trips_take_much_of_their_time)
+{
+    CHECK_NUMBER(page_size_doublings(0, 50, 40), 1);
+    CHECK_NUMBER(page_size_doublings(3, 50, 40), 3);
+    CHECK_NUMBER(page_size_doublings(2, 200, 40), 2);
+    CHECK_NUMBER(page_size_doublings(2, 320, 40), 1);
+    CHECK_NUMBER(page_size_doublings(0, 1, 1), 0);
+    CHECK_NUMBER(page_size_doublings(0, 1000, 600), 0);
+}
