@@ -9,7 +9,8 @@
 static int last_errno(sqlite3_file *file)
 {
     int number = 0;
-    if (file != NULL && file->pMethods != NULL)
+    /* A journal in memory has no xFileControl. */
+    if (file != NULL && file->pMethods != NULL && file->pMethods->xFileControl != NULL)
         (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &number);
     return number;
 }
