@@ -5,7 +5,6 @@
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
-#include "api/write/write.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_reports.h"
 
@@ -60,7 +59,7 @@ static void answer(struct api *api, enum message_type verb,
     struct span rows = answer_rows(read->count, read->rows, &api->texts);
     const struct node_state *state = &api->state;
     uint64_t last_id = max_u64(read->last_id, state->last_id);
-    bool asks = read->may_have_deferred && position_calls_are_needed(api);
+    bool asks = read->may_have_deferred && api->deferral.is_possible;
     bool is_settling = asks && deferral_is_settling(&api->deferral, api_now_ms(api));
     api->deferral.is_asked |= asks;
     if (verb == MESSAGE_CONSUMERS) {

@@ -12,7 +12,7 @@ enum { COUNT_MS = 1000 };
  * calls. */
 enum { DEFERRAL_LEVEL = SETTINGS_LEVEL_FORK_MARKS };
 
-bool position_calls_are_needed(const struct api *api)
+static bool can_have_tenants_that_defer(const struct api *api)
 {
     return api->state.settings.feature_level >= DEFERRAL_LEVEL &&
            (api->authorities.count > 0 || api->state.clients.count > CONSUMER_DEFERRAL_COUNT);
@@ -53,8 +53,9 @@ void position_calls_tick(struct api *api)
 {
     struct deferral *deferral = &api->deferral;
     struct entry call = {.born = api->state.ts};
+    deferral->is_possible = can_have_tenants_that_defer(api);
     if (api_now_ms(api) >= deferral->next_count_ms) {
-        deferral->tenants = position_calls_are_needed(api) ? count_tenants(api) : 0;
+        deferral->tenants = deferral->is_possible ? count_tenants(api) : 0;
         deferral->next_count_ms = api_now_ms(api) + COUNT_MS;
     }
     if (!deferral->is_asked)

@@ -92,8 +92,6 @@ link_handler ack_all_on_members;
 
 /* ---- position_calls.c ------------------------------------------------------------------------ */
 
-/* Returns false if no follower can defer in this cluster, so commands need not wait for one. */
-bool position_calls_are_needed(const struct api *api);
 void position_calls_tick(struct api *api);
 
 #endif
