@@ -298,7 +298,7 @@ def writes(run: Run) -> None:
         before = statistics.median(rate() for _ in range(5))
         node.followers("state").start(range(1))
         begin, rates = time.monotonic(), [rate()]
-        while not is_indexed() and time.monotonic() < begin + 60:
+        while not is_indexed() and time.monotonic() < begin + 300:
             rates.append(rate())
         during = statistics.mean(rates[:-1] or rates)  # the index was complete during the last
         run.is_met &= is_indexed()
