@@ -25,8 +25,7 @@ struct deferral {
     uint64_t paused_until_ms; /* DEFERRAL_PAUSE_MS after the last call */
     uint64_t settled_ms;      /* DEFERRAL_SETTLE_MS after the call that began the pause */
     uint64_t next_call_ms, next_count_ms;
-    bool is_possible; /* false: nobody in this cluster can defer, so commands need not ask */
-    bool is_asked;    /* a command has asked for positions since the last deferral_call() */
+    bool is_asked; /* a command has asked for positions since the last deferral_call() */
 };
 
 bool deferral_is_allowed(const struct deferral *deferral, uint64_t now_ms);

@@ -59,7 +59,7 @@ static void answer(struct api *api, enum message_type verb,
     struct span rows = answer_rows(read->count, read->rows, &api->texts);
     const struct node_state *state = &api->state;
     uint64_t last_id = max_u64(read->last_id, state->last_id);
-    bool asks = read->may_have_deferred && api->deferral.is_possible;
+    bool asks = read->may_have_deferred && api_may_have_deferring_followers(api);
     bool is_settling = asks && deferral_is_settling(&api->deferral, api_now_ms(api));
     api->deferral.is_asked |= asks;
     if (verb == MESSAGE_CONSUMERS) {

@@ -8,16 +8,6 @@
 
 enum { COUNT_MS = 1000 };
 
-/* Nobody defers below this feature level, because a command may read from a member that proposes no
- * calls. */
-enum { DEFERRAL_LEVEL = SETTINGS_LEVEL_FORK_MARKS };
-
-static bool can_have_tenants_that_defer(const struct api *api)
-{
-    return api->state.settings.feature_level >= DEFERRAL_LEVEL &&
-           (api->authorities.count > 0 || api->state.clients.count > CONSUMER_DEFERRAL_COUNT);
-}
-
 /* Stops counting when there are enough. */
 static uint32_t count_tenants(struct api *api)
 {
@@ -53,9 +43,8 @@ void position_calls_tick(struct api *api)
 {
     struct deferral *deferral = &api->deferral;
     struct entry call = {.born = api->state.ts};
-    deferral->is_possible = can_have_tenants_that_defer(api);
     if (api_now_ms(api) >= deferral->next_count_ms) {
-        deferral->tenants = deferral->is_possible ? count_tenants(api) : 0;
+        deferral->tenants = api_may_have_deferring_followers(api) ? count_tenants(api) : 0;
         deferral->next_count_ms = api_now_ms(api) + COUNT_MS;
     }
     if (!deferral->is_asked)
