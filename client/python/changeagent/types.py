@@ -62,7 +62,7 @@ class Change:
     hash: bytes              # the hash of the log up to this change; equal hashes mean equal logs
     writer: bytes            # first half of the writer's public key; empty if the writer had no key
     size: int                # the size of the data in bytes, even if the read omitted the data
-    _token: Token
+    _token: Optional[Token]
 
     def __init__(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (),
                  type: int = 0, ctype: str = "", headers: Optional[Mapping[str, str]] = None,
@@ -76,7 +76,7 @@ class Change:
         self.id = self.ts = 0
         self.hash = self.writer = b""
         self.size = len(self.data) if isinstance(self.data, bytes) else 0
-        self._position = ""
+        self._position, self._token = "", None
 
     @property
     def cursor(self) -> str:
@@ -86,7 +86,7 @@ class Change:
     @property
     def token(self) -> Optional[Token]:
         """The argument for Follower.ack(). It is None unless the follower has `manual_ack`."""
-        return getattr(self, "_token", None)
+        return getattr(self, "_token", None)  # the pickles of earlier releases lack it
 
     @property
     def time(self) -> datetime.datetime:
