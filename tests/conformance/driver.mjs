@@ -68,7 +68,7 @@ const commands = {
   follow({ all_tags: allTags, no_tags: noTags, hold_s: holdS, manual_ack: manualAck, ...query }) {
     pending = undefined;
     sum = createHash("sha256");
-    follower = client.follow({ ...query, manualAck, ...(allTags && { allTags }), ...(noTags && { noTags }),
+    follower = client.follow({ ...query, ...(manualAck && { manualAck }), ...(allTags && { allTags }), ...(noTags && { noTags }),
       ...(holdS && { hold: holdS * 1000 }) });
   },
   ack: ({ through }) => (through ? follower.ack(tokens[through - 1]) : follower.ack()),
