@@ -23,7 +23,7 @@ def steps_of(page):
         check(language in ("sh", "python", "text", "mermaid"), "%s has a block that is not run: %s" % (page, code))
         if language == "text":
             steps[-1][2] += code
-        elif language != "mermaid" and mark in ("", " test=tests/cluster/manual/tutorial.py"):
+        elif language != "mermaid" and mark != " fragment" and "/outbox/" not in mark:  # that needs PostgreSQL
             steps.append([language, code, ""])
     return steps
 
