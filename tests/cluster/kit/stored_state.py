@@ -53,6 +53,12 @@ def read_fork(api):
     return {name: head[name] for name in ("parent", "fork_id", "fork_committed")}
 
 
+def read_marks(api):
+    """The consumers whose position is from before the fork, and whether each is known to have a discarded change."""
+    rows = ask_until(api, "consumer_page", "consumer_page_is")["consumers"]
+    return {row["name"]: row.get("lost", False) for row in rows if row.get("before_fork")}
+
+
 def read_past(api, points):
     """Returns the keys under app/ at each of these ids."""
     return as_json({point: ask_until(api, "scan_at", "scan_at_is", prefix="app/", id=int(point))["changes"]

@@ -18,7 +18,7 @@ from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_
 from kit.members import empty_cluster, make_node, members
 from kit.nodes import counter, wait_level
 from kit.releases import LEVEL
-from kit.stored_state import check_contains, read_fork, read_past, read_state
+from kit.stored_state import check_contains, read_fork, read_marks, read_past, read_state
 
 
 def check_state(node, record):
@@ -65,8 +65,8 @@ def test_a_position_that_a_release_stored_before_its_fork_is_listed_as_such(sand
         _, node = unpack(sandbox, archive)
         start_at_its_time(node, record_of(archive))
         wait_level(wait_leader([node]), LEVEL)
-        rows = ask_until(node.places()["api"], "consumer_page", "consumer_page_is")["consumers"]
-        check([row["name"] for row in rows if row.get("before_fork")] == ["asleep"], "%s: %r" % (archive, rows))
+        marks = read_marks(node.places()["api"])
+        check(marks == record_of(archive).get("marks", {"asleep": False}), "%s: %r" % (archive, marks))
         node.stop()
 
 
