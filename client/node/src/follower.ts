@@ -146,6 +146,8 @@ export class Follower implements AsyncIterableIterator<Change> {
 
   /** For a consumer, marks all received changes as processed. With `manualAck`, the `token` of a change marks only those
    * up to it. */
+  ack(token: Token | undefined): void;
+  ack(): void; // last, because bind() and callbacks see only the last signature
   ack(...token: [token?: Token | undefined]): void {
     this.#acks?.take(token, this.#isUnreceived() ? this.#tokenBefore : this.#token);
     this.advance();

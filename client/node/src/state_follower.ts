@@ -101,6 +101,8 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
 
   /** For a consumer, marks all received events as processed. With `manualAck`, the `token` of an event marks only those
    * up to it. A token from before a later reset is ignored. */
+  ack(token: Token | undefined): void;
+  ack(): void; // last, because bind() and callbacks see only the last signature
   ack(...token: [token?: Token | undefined]): void {
     const { acks } = this.#start;
     acks?.take(token, this.#isUnreceived() ? this.#tokenBefore : this.#token);

@@ -250,7 +250,7 @@ def decode_change(row: Mapping[str, Any], position: str) -> Change:
     data = get("data") or b""
     change.data = data.encode() if isinstance(data, str) else data
     change.size = get("size") or len(change.data)
-    change._position, change._token = position, None
+    change._position = position
     return change
 
 

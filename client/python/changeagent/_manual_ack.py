@@ -8,10 +8,21 @@ import os
 from typing import Optional
 
 from .errors import UsageError
-from .types import Token
+from .types import Change, Reset, Token
 
 # The default of ack(). It is not None, or a token that is missing by mistake would cover all changes.
 ALL = Token(-1, -1)
+
+
+class ChangeWithToken(Change):
+    """Change has no slot for the token, because a library without one could not load its pickles."""
+
+    __slots__ = ("token",)
+
+    def __init__(self, change: Change, token: Token) -> None:
+        for name in Change.__slots__:
+            setattr(self, name, getattr(change, name))
+        self.token = token
 
 
 class ManualAck:
@@ -21,13 +32,19 @@ class ManualAck:
         self._delivered = self._acked = -1
         self._state_last = self._state_end = -1  # the last row of the state, and the position that it reaches
 
-    def on_reset(self) -> Token:
+    def on_reset(self, id: int) -> Reset:
+        """Returns the event that is delivered, with its token."""
         self._resets += 1
         self._delivered = self._acked = self._state_end = -1
-        return self.on_change(0, True)
+        reset = Reset(id)
+        object.__setattr__(reset, "token", self._next_token(0, True))
+        return reset
 
-    def on_change(self, id: int, is_state: bool) -> Token:
-        """Call this for every change that is delivered."""
+    def on_change(self, change: Change, is_state: bool) -> Change:
+        """Call this for every change, and deliver the result, which has its token."""
+        return ChangeWithToken(change, self._next_token(change.id, is_state))
+
+    def _next_token(self, id: int, is_state: bool) -> Token:
         if self._acked >= self._delivered:
             self._acked = id - 1
         if is_state:

@@ -4,7 +4,7 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import json
-from typing import Any, List, Mapping, NamedTuple, Optional, Sequence, Union
+from typing import Any, ClassVar, List, Mapping, NamedTuple, Optional, Sequence, Union
 
 __all__ = ["Change", "Count", "Expect", "Head", "Page", "Reset", "Result", "StateEvent", "Status", "Synced", "Token",
            "WatchEvent", "Write"]
@@ -48,7 +48,7 @@ class Change:
     """One change. A change that was read from the log also has an id, a time and a hash."""
 
     __slots__ = ("data", "key", "tags", "type", "ctype", "headers", "delete",
-                 "id", "ts", "hash", "writer", "size", "_position", "_token")
+                 "id", "ts", "hash", "writer", "size", "_position")
 
     data: bytes
     key: Optional[str]       # the key that is changed; get(key=…) finds the newest change of a key
@@ -62,7 +62,7 @@ class Change:
     hash: bytes              # the hash of the log up to this change; equal hashes mean equal logs
     writer: bytes            # first half of the writer's public key; empty if the writer had no key
     size: int                # the size of the data in bytes, even if the read omitted the data
-    _token: Optional[Token]
+    token: Optional[Token] = None  # the argument for Follower.ack(); None unless the follower has `manual_ack`
 
     def __init__(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (),
                  type: int = 0, ctype: str = "", headers: Optional[Mapping[str, str]] = None,
@@ -76,17 +76,12 @@ class Change:
         self.id = self.ts = 0
         self.hash = self.writer = b""
         self.size = len(self.data) if isinstance(self.data, bytes) else 0
-        self._position, self._token = "", None
+        self._position = ""
 
     @property
     def cursor(self) -> str:
         """The position after this change. A follower can resume from it at any node, with any client library."""
         return "%s.%d.%s" % (self._position, self.id, self.hash.hex()) if self._position else ""
-
-    @property
-    def token(self) -> Optional[Token]:
-        """The argument for Follower.ack(). It is None unless the follower has `manual_ack`."""
-        return getattr(self, "_token", None)  # the pickles of earlier releases lack it
 
     @property
     def time(self) -> datetime.datetime:
@@ -121,7 +116,7 @@ class Reset:
     """An event that tells you to discard your local copy of the keys and its cursor. The full state follows."""
 
     id: int = 0  # when following the log, the change id at which the new state was taken; always 0 for a watch
-    token: Optional[Token] = dataclasses.field(default=None, compare=False, repr=False)  # see Change.token
+    token: ClassVar[Optional[Token]] = None  # as in Change; not a field, so asdict() and astuple() omit it
 
 
 class Synced(NamedTuple):
