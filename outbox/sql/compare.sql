@@ -6,7 +6,13 @@ CREATE OR REPLACE FUNCTION changeagent.open_table(name text, expected text) RETU
     LANGUAGE plpgsql AS $$
 DECLARE
     t changeagent.tables;
+    caller name := coalesce(nullif(current_setting('role'), 'none'), session_user);
 BEGIN
+    -- After pg_restore --no-acl, every role may execute our functions. Then accept only one that could be a relay.
+    IF has_function_privilege('public', to_regproc('changeagent.resend'), 'EXECUTE')
+            AND NOT has_table_privilege(caller, 'changeagent.outbox', 'DELETE') THEN
+        RAISE insufficient_privilege USING MESSAGE = format('%I lacks the grants of a relay', caller);
+    END IF;
     ASSERT current_setting('transaction_isolation') = 'read committed';
     EXECUTE format('LOCK %s IN ACCESS SHARE MODE', concat_ws(', ', (
         SELECT min(tgrelid)::regclass FROM changeagent.published JOIN pg_trigger ON tgname = trigger
@@ -14,7 +20,7 @@ BEGIN
     SELECT * INTO t FROM changeagent.tables WHERE pattern = name;
     IF t.broken IS NOT NULL THEN
         RAISE '%', t.broken;
-    ELSIF t.fingerprint IS DISTINCT FROM expected THEN
+    ELSIF (t.fingerprint = expected) IS NOT TRUE THEN
         RAISE object_in_use USING MESSAGE = 'the table was altered, or the database was restarted; try again';
     END IF;
     RETURN t;

@@ -213,3 +213,22 @@ def test_missing_rights_are_named(sandbox):
         check("may not read every key" in said, said)
         shop.own("ALTER TABLE price ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
         check("row-level security" in shop.run([node], "--repair", "--delete", "9", code=CANNOT_TELL), "")
+
+
+def test_a_restore_without_privileges_opens_no_table_to_other_roles(sandbox):
+    saved = sandbox.dir + "/shop.dump"
+    with Shop() as shop:
+        shop.own(PRICE % 3 + PUBLISH)
+        execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved, shop.place(), code=0)
+        execute(PROGRAMS + "pg_restore", "--clean", "-1", "--no-acl", "-d", shop.place(), saved, code=0)
+        shop.own(recipe(PAGE, "GRANT USAGE") + "GRANT USAGE ON SCHEMA changeagent TO app;")
+        table = shop.sql("SELECT format('%L, %L', pattern, fingerprint) FROM changeagent.tables")
+        digests = "SELECT count(*) FROM changeagent.digests(%s, '', false)" % table
+        unpublished = "SELECT changeagent.resend('k', NULL, '{k}', '{t}', '{99}', 0, true, false)"
+        for call in (digests, unpublished, "SELECT changeagent.end_comparison(%s, now(), '', 0, true)" % table):
+            for login in "SET SESSION AUTHORIZATION app;", "SET ROLE app;":
+                check("app lacks the grants of a relay" in shop.try_sql(login + call).stderr, login + call)
+        as_relay = 'SET SESSION AUTHORIZATION "changeagent-outbox";'
+        check(shop.sql(as_relay + digests) == shop.own(digests) == "3", "the relay or the owner cannot compare")
+        check("the table was altered" in shop.try_sql(as_relay + unpublished).stderr, "a null fingerprint is accepted")
+        check(shop.waiting() == 0, "something was written")
