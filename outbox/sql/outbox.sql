@@ -108,10 +108,13 @@ ALTER TABLE changeagent.outbox
     DROP CONSTRAINT IF EXISTS within_limits,
     ADD CONSTRAINT within_limits
         CHECK (changeagent.check_row(type, key, delete, tags, headers, ctype, data, data_bytes)) NOT VALID;
-DO $$
+
+-- Users' grants, and the constraints in their copies of an older outbox, name this function.
+CREATE OR REPLACE FUNCTION changeagent.tags_are_valid(tags text[]) RETURNS boolean LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
-    DROP FUNCTION IF EXISTS changeagent.tags_are_valid(text[]);
-EXCEPTION WHEN dependent_objects_still_exist THEN  -- a user's copy of the outbox still calls it
+    RETURN changeagent.check_row(0, NULL, false, tags, '{}', NULL, NULL, NULL);
+EXCEPTION WHEN check_violation THEN
+    RETURN false;
 END $$;
 
 -- The predicate is always true. It keeps the planner from scanning this whole index to find an id.

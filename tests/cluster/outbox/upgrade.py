@@ -4,9 +4,10 @@ import unittest.mock
 
 import pytest
 from kit.backups import backup, restore_in_place
+from kit.commands import execute
 from kit.harness import Sandbox, ask_until, check, tool, wait_for, wait_leader
 from kit.nodes import wait_level
-from kit.outbox import RELAY, Postgres, Relay, Session, arrived, check_arrived, schema_of
+from kit.outbox import PROGRAMS, RELAY, Postgres, Relay, Session, arrived, check_arrived, schema_of
 from kit.releases import LEVEL, LEVELS, VERSION_1_2, each_release, older_node, older_programs
 from kit.validators import Validator, set_validator
 
@@ -117,3 +118,18 @@ def test_the_cursor_of_an_earlier_relay_reveals_a_loss(sandbox: Sandbox, release
         upgrade_schema(shop)
         Relay(sandbox, shop, [node])
         wait_report(node, "rows after change 1 may be lost")
+
+
+@each_release(VERSION_1_2)
+def test_the_grants_and_dumps_of_an_earlier_schema_can_be_applied(sandbox: Sandbox, release: str) -> None:
+    saved = sandbox.dir + "/shop.dump"
+    with Postgres(schema=os.path.join(older_programs(release), "changeagent-outbox")) as shop:
+        shop.sql(PRICE % ("waiting", 1))
+        execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved, shop.place(), code=0)
+        upgrade_schema(shop)
+        shop.sql("GRANT EXECUTE ON FUNCTION changeagent.tags_are_valid(text[]) TO PUBLIC")
+        check(shop.sql("""SELECT changeagent.tags_are_valid('{a}'), changeagent.tags_are_valid('{""}')""") == "t|f", "")
+        shop.sql("DROP SCHEMA changeagent CASCADE")
+        execute(PROGRAMS + "pg_restore", "--clean", "--if-exists", "-1", "-d", shop.place(), saved, code=0)
+        upgrade_schema(shop)
+        check(shop.sql("SELECT key FROM changeagent.outbox") == "waiting", shop.sql(STORED))
