@@ -45,7 +45,7 @@ def test_checkpoints_of_equal_states_are_equal_files(sandbox):
     one.must("checkpoint_listed")
     first = wait_listed(node)
     check(state_in(content(first), sandbox) == state_of(node), "the first one is not the state")
-    check(state_in(content(listed(node, "coke/*")[0]), sandbox) == state_of(node, "coke/*"), "nor that of the path")
+    check(state_in(content(wait_listed(node, scope="coke/*")), sandbox) == state_of(node, "coke/*"), "nor that of the path")
     fill_lamps(node, 300, 1500)
     wait_for("the next one", lambda: one.once()[0] == 0 and listed(node)[0]["id"] > first["id"])
     second = listed(node)[0]
@@ -53,14 +53,14 @@ def test_checkpoints_of_equal_states_are_equal_files(sandbox):
     drop(node)
     two = Maker(sandbox, cluster.nodes, "two", directory_in(sandbox, "s2"))
     two.must("checkpoint_listed")
-    check(content(listed(node)[0]) == content(second), "made from an earlier one, it has other bytes")
+    check(content(wait_listed(node)) == content(second), "made from an earlier one, it has other bytes")
     drop(node)
     drop(node, "coke/*")
     cut_log(node, 10)
     wait_for("a cut", lambda: ask(node.places()["api"], "status")["first_id"] > 1, every=0.1)
     three = Maker(sandbox, cluster.nodes, "three", directory_in(sandbox, "s3"))
     three.must("collection_read", "checkpoint_listed")
-    check(content(listed(node)[0]) == content(second), "made from the collection, it has other bytes")
+    check(content(wait_listed(node)) == content(second), "made from the collection, it has other bytes")
 
 
 def test_a_checkpointer_repairs_its_files(sandbox):
