@@ -45,7 +45,8 @@ def test_checkpoints_of_equal_states_are_equal_files(sandbox):
     one.must("checkpoint_listed")
     first = wait_listed(node)
     check(state_in(content(first), sandbox) == state_of(node), "the first one is not the state")
-    check(state_in(content(wait_listed(node, scope="coke/*")), sandbox) == state_of(node, "coke/*"), "nor that of the path")
+    check(state_in(content(wait_listed(node, scope="coke/*")), sandbox) == state_of(node, "coke/*"),
+          "nor that of the path")
     fill_lamps(node, 300, 1500)
     wait_for("the next one", lambda: one.once()[0] == 0 and listed(node)[0]["id"] > first["id"])
     second = listed(node)[0]
