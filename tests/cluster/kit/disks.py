@@ -82,7 +82,7 @@ def node_on_small_disk(sandbox, size="256m", settings=None):
     settings = {"storage": {"disk_low_mib": 64, "ballast_mib": 16}} if settings is None else settings
     cluster = sandbox.cluster(1, settings, start=False)
     node = cluster.nodes[0]
-    identity = os.path.join(sandbox.dir, "identity")
+    identity = os.path.join(node.dir, "identity")
     shutil.copytree(os.path.join(node.data, "identity"), identity)
     shutil.rmtree(node.data)
     sandbox.mount_tmpfs(node.data, size)

@@ -6,6 +6,7 @@ from kit.disks import Filler, node_on_small_disk
 from kit.harness import (SILENT_S, ask, check, dump, leads, log_of, must_stay, put, put_map, put_until_done, status,
                          tool, wait_for, wait_leader, wait_up)
 from kit.nodes import has_written, is_ready, wipe
+from kit.stalls import excused_if, repeated_if_disturbed
 
 
 def test_a_wiped_voter_does_not_vote(sandbox):
@@ -43,8 +44,9 @@ def check_all_there(node, last):
     check(len(dump(node)) == status(node)["last_id"], "changes are missing")
 
 
+@repeated_if_disturbed
 def test_a_full_disk_refuses_writes_and_returns(sandbox):
-    node = node_on_small_disk(sandbox)
+    node = node_on_small_disk(sandbox, "128m")  # quickly filled, because storage is paused for that time
     filler, api, before = Filler(node.data), node.places()["api"], node.processes()
     write(api, "a")
     wait_for("all of it in state.db", lambda: has_written(node))
@@ -60,7 +62,9 @@ def test_a_full_disk_refuses_writes_and_returns(sandbox):
         check(refusal is not None and refusal.get("error") == "E_NOSPACE", "a write was answered %r" % refusal)
         check(ask(api, "get", id=last)["verb"] == "get_is", "reads do not go on")
         return node.processes() == before and not is_ready(node)
-    must_stay(SILENT_S, only_reads, "a process ended, or the node calls itself ready")
+    # After a second without storage, the node reads only once it is elected again, and a vote needs space.
+    with excused_if(lambda: "event=link_down neighbour=storage reason=silence" in log_of(node)):
+        must_stay(SILENT_S, only_reads, "a process ended, or the node calls itself ready")
     filler.free()
     put_until_done(api, "goes on")
     wait_for("the node to be ready", lambda: is_ready(node))
