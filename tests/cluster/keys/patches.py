@@ -4,6 +4,7 @@ import json
 import os
 import random
 import sqlite3
+import time
 import types
 
 import msgpack
@@ -15,25 +16,33 @@ from kit.keys import Watcher, expect, node_and_model, trim
 from kit.nodes import storage_counter
 from kit.shell import same
 from kit.stages import start_fleet, version
+from kit.stalls import excused_if, repeated_if_disturbed
 from kit.sync import PREFIX, Target, files_at, put_files
 
 SIZE = 100000
+QUERY_TIME_S = 0.25  # after this time, a node sends the rest of a page without patches
 ZSTD_DICTIONARY = bytes.fromhex("37a430ec")
 
 
 class Relay(Gate):
-    """Counts resets. `rewrite` may replace the bytes of the node."""
+    """Counts resets, and measures the longest wait for a reply. `rewrite` may replace the bytes of the node."""
 
     def __init__(self, node):
         self.resets, self.rewrite = 0, lambda data: data
+        self.start_timing()
         super().__init__(node.places()["api"], lambda: False)
 
     def pass_replies(self, node, client):
         super().pass_replies(node, types.SimpleNamespace(sendall=lambda data: client.sendall(self.rewrite(data)),
                                                          shutdown=client.shutdown))
 
+    def start_timing(self):
+        self.replied_at, self.longest_wait_s = None, 0
+
     def on_reply(self, data):
         self.resets += data.count(b"\xa5reset\xc3")
+        now = time.monotonic()
+        self.longest_wait_s, self.replied_at = max(self.longest_wait_s, now - (self.replied_at or now)), now
 
     def places(self):
         return {"api": self.endpoint}
@@ -45,7 +54,7 @@ class Site:
     def __init__(self, sandbox, names="abc", sqlite=False):
         _, self.node, self.model = node_and_model(sandbox)
         self.relay = Relay(self.node)
-        self.target = Target(sandbox, self.relay, "live", sqlite=sqlite)
+        self.target = Target(sandbox, self.relay, "live", sqlite=sqlite, parent=self.node.dir + ".machine")
         self.put({name: ZSTD_DICTIONARY + random.randbytes(SIZE) for name in names})
         self.fetch(whole=len(names), resets=1)
 
@@ -59,10 +68,13 @@ class Site:
     def fetch(self, whole=0, resets=0, misfits=()):
         """Checks the files, and how many of them have travelled whole."""
         self.relay.reply_bytes = self.relay.resets = 0
+        self.relay.start_timing()
         said = self.target.once()
         check(self.target.files() == files_at(self.model), "the files differ")
-        same((round(self.relay.reply_bytes / SIZE), self.relay.resets), (whole, resets))
-        same([line.split()[-1] for line in said.splitlines() if "patch does not fit" in line], list(misfits))
+        same(self.relay.resets, resets)
+        with excused_if(lambda: self.relay.longest_wait_s >= QUERY_TIME_S):
+            same(round(self.relay.reply_bytes / SIZE), whole)
+            same([line.split()[-1] for line in said.splitlines() if "patch does not fit" in line], list(misfits))
 
     def damage(self, name):
         """Adds the polynomial of CRC-32C, so that `sync` does not notice an edit and fetch all keys again."""
@@ -72,6 +84,7 @@ class Site:
             db.execute("UPDATE changes SET data = ? WHERE key = ?", [damaged, PREFIX + name])
 
 
+@repeated_if_disturbed
 def test_edits_travel_as_patches_if_the_machine_has_their_base(sandbox):
     site = Site(sandbox)
     for names in "a", "ab", "a":
@@ -125,6 +138,7 @@ def test_clients_at_one_cursor_get_their_own_encodings(sandbox):
         same((len(row["data"]) < 200, "size" in row), (bool(encodings),) * 2)
 
 
+@repeated_if_disturbed
 def test_a_damaged_value_costs_only_its_page(sandbox):
     site = Site(sandbox, sqlite=True)
     for first in range(0, 20000, 1000):
@@ -180,6 +194,7 @@ class Lagging(Relay):
         return b"\1\0\2" + len(reply).to_bytes(8, "big") + reply + data
 
 
+@repeated_if_disturbed
 def test_patches_continue_after_a_kill_in_a_download(sandbox):
     site = Site(sandbox)
     for _ in range(20):
@@ -191,12 +206,14 @@ def test_patches_continue_after_a_kill_in_a_download(sandbox):
     site.fetch()
 
 
+@repeated_if_disturbed
 def test_other_values_at_the_same_ids_after_a_restore(sandbox):
     site = Site(sandbox)
-    check(backup(site.node, sandbox.dir + "/backup")[0] == 0, "the backup has failed")
+    saved = site.node.dir + ".backup"
+    check(backup(site.node, saved)[0] == 0, "the backup has failed")
     site.edit("a")
     site.fetch()
-    restore_in_place(sandbox, site.node, sandbox.dir + "/backup")
+    restore_in_place(sandbox, site.node, saved)
     site.model.changes.pop()
     for _ in range(2):
         site.edit("a")
