@@ -159,14 +159,18 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
         return state_writer_record_trim(writer, segments);
     if (segment_purge_due(&maintenance->purge, segments, writer, now_ms))
         return purge(maintenance, segments, writer, now_ms);
+    /* Under full load there is always a segment to seal, so the check shares the sealer's steps. */
+    bool is_checking = segment_purge_needs_check(&maintenance->purge, segments, writer);
+    if (is_checking)
+        TRY(segment_purge_check(&maintenance->purge, writer));
     if (sealer_due(&maintenance->sealer, segments, writer->durable, now_ms))
         return sealer_step(&maintenance->sealer, segments, now_ms);
     if (segment_repair_due(&maintenance->repair, segments, now_ms))
         return segment_repair_step(&maintenance->repair, segments, now_ms);
     if (value_repair_due(&maintenance->values, segments, now_ms))
         return value_repair_step(&maintenance->values, segments, writer, now_ms);
-    if (segment_purge_needs_check(&maintenance->purge, segments, writer))
-        return segment_purge_check(&maintenance->purge, writer);
+    if (is_checking)
+        return ERR_NONE;
     if (may_shrink(maintenance, writer)) {
         TRY(shrink(maintenance, writer));
         if (maintenance->shrink != STATE_SHRINK_IDLE)

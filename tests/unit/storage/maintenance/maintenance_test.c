@@ -1,6 +1,6 @@
-/* What waits in the state thread is bounded under any load: a model of its rounds. */
+/* What waits in the state thread is bounded under any load. */
 #include "storage/maintenance/maintenance.h"
-#include "tests/kit/test.h"
+#include "tests/kit/node_kit.h"
 
 enum { MIB = 1 << 20, FILE_BYTES = 64 << 20 };
 
@@ -42,6 +42,34 @@ TEST(files_that_wait_do_not_grow_without_end)
     CHECK(most_files(30 << 10) <= 2);
     CHECK(most_files(200 << 10) <= 3);          /* what full load brought */
     CHECK(most_files(32 * (uint64_t)MIB) <= 4); /* sixteen of the largest items */
+}
+
+/* Under full load there is always a segment to seal. */
+TEST(the_check_before_the_first_deletion_does_not_wait_for_the_sealer)
+{
+    static struct node node;
+    static struct state_writer writer;
+    struct maintenance maintenance = {.indexes.not_before_ms = UINT64_MAX};
+    bool worked;
+    node_open(&node, 2);
+    seal_all(&node);
+    begin_part(&node, 2);
+    add_entry(&node, 2);
+    write_state(&node);
+    CHECK(segment_set_take_writer(&node.segments, node.files[1]));
+    node.files[1] = NULL;
+    writer.state = node.state;
+    writer.durable = node.apply.at.index;
+    writer.durable_at.first_id = node.apply.at.last_id;
+    writer.durable_at.keep_index = node.apply.at.index;
+    CHECK(segment_purge_needs_check(&maintenance.purge, &node.segments, &writer));
+
+    CHECK(maintenance_work(&maintenance, &node.segments, &writer, 1, &worked) == ERR_NONE);
+    CHECK(worked && node.segments.handles[1]->sealed);
+    CHECK(maintenance.purge.check.phase > STATE_CHECK_OUTCOMES);
+    node.state = writer.state;
+    maintenance_close(&maintenance);
+    node_close(&node);
 }
 
 TEST_MAIN()
