@@ -131,24 +131,32 @@ def test_failed_and_duplicate_writes_have_a_rate_and_others_have_none(sandbox):
             check_limited(last, "E_QUOTA", "failed_writes_s")
 
 
+def refusal_after_polls(pipeline, count):
+    """Opens this many long polls, and returns the reply to one more. They are sent in portions, because a poll fails
+    if its first query waits for 2 s behind the others."""
+    poll = {"verb": "list", "now": True, "block_ms": 60000}
+    for opened in range(0, count, 1024):
+        pipeline.send([poll] * min(1024, count - opened) + [{"verb": "list", "req": 1}])
+        reply, = pipeline.receive()
+        check((reply["verb"], reply["req"]) == ("list_is", 1), "after %d polls: %r" % (opened, reply))
+    return pipeline.exchange([poll])[0]
+
+
 def test_long_polls_of_one_client_leave_room_for_others(sandbox):
     node = Node(sandbox)
-    south, poll = tenant(node, "south"), {"verb": "list", "now": True, "block_ms": 60000}
-    north = tenant(node, "north")
+    south, north = tenant(node, "south"), tenant(node, "north")
     pipeline = Pipeline(node, north)
-    pipeline.send([poll] * 4097)
-    first = pipeline.receive()[0]
+    first = refusal_after_polls(pipeline, 4096)
     check_served(south, "south")
     check_limited(first, "E_BUSY", "long_polls")
     check(north.ask("list")["verb"] == "list_is", "long polls take the place of the client's other reads")
 
     fleet = Pipeline(node, tenant(node, "fleet", "long_polls=unlimited"))
-    fleet.send([poll] * (49152 - 4096 + 1))
-    check("reserves it for clients that use less" in fleet.receive()[0]["detail"], "there is no reserve")
+    refusal = refusal_after_polls(fleet, 49152 - 4096)
+    check("reserves it for clients that use less" in refusal["detail"], "there is no reserve: %r" % refusal)
     check_served(south, "south")
     operator = Pipeline(node, node.operator)
-    operator.send([poll] * (65536 - 49152 + 1))
-    check(operator.receive()[0]["error"] == "E_BUSY", "there are more than 65536 long polls")
+    check(refusal_after_polls(operator, 65536 - 49152)["error"] == "E_BUSY", "there are more than 65536 long polls")
     check(south.ask("list")["verb"] == "list_is", "long polls take the slots of plain reads")
     for each in (pipeline, fleet, operator):
         each.socket.close()
