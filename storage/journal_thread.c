@@ -317,7 +317,7 @@ static void install_snapshot(struct journal_thread *thread, const struct work_it
     enum err err = snapshot_install_item(&thread->journal, item, !thread->waits_for_space);
     thread->reply_due = thread->reply_due && err != ERR_NONE;
     if (err == ERR_NONE)
-        loop_stop(&thread->loop, EXIT_RETRY);
+        loop_stop(&thread->loop, JOURNAL_EXIT_INSTALLED);
     else if (err == ERR_IO)
         (void)fail(thread, err);
 }

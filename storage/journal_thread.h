@@ -9,6 +9,9 @@
  * accepts at most RAFT_WAITING_BYTES, which equals its limit, so its journal never waits. */
 enum { JOURNAL_LEADER_AHEAD_BYTES = 32 << 20, JOURNAL_FOLLOWER_AHEAD_BYTES = 4 << 20 };
 
+/* The thread's exit code after it has installed a snapshot. The process must restart to open it. */
+enum { JOURNAL_EXIT_INSTALLED = 1 };
+
 /* Runs the thread; takes a `struct storage_context` and returns the exit code. */
 int journal_thread_run(void *context);
 

@@ -94,6 +94,7 @@ def test_who_needs_what_was_cut_gets_a_snapshot(sandbox):
     check(waits.returncode == 0, "node catchup: %r" % waits)
     wait_installed(victim, 0.1)
     wait_level(cluster.nodes)
+    check(" error process=storage " not in log_of(victim), "storage logged an error although nothing failed")
     check(os.path.isdir(os.path.join(victim.data, "generation-00000001")), "no new generation")
     check(not os.path.exists(os.path.join(victim.data, "state.db")), "the old generation is still there")
     check(sum(counter(node, "consensus", "catchups") for node in others) == 1, "more than one snapshot")

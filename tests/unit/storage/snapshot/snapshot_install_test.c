@@ -51,7 +51,7 @@ TEST(who_is_stopped_behind_an_installation_keeps_its_vote)
     SCOPED(recovery) recovery = {0};
     push(stage, WORK_INSTALL, newest);
     push(stage, WORK_STOP, NULL);
-    end_stage(stage, EXIT_RETRY);
+    end_stage(stage, JOURNAL_EXIT_INSTALLED);
     CHECK(recovery_run(&recovery, stage->kit.dir) == ERR_NONE);
     CHECK(recovery.found.generation == 1);
     CHECK(recovery.found.last_index == made->index);
