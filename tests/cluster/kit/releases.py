@@ -20,9 +20,10 @@ VERSION_1_0 = os.path.join(ROOT, "build", "version1.0")
 VERSION_1_1 = os.path.join(ROOT, "build", "version1.1")
 VERSION_1_2 = os.path.join(ROOT, "build", "version1.2")
 VERSION_1_3 = os.path.join(ROOT, "build", "version1.3")
+VERSION_1_4 = os.path.join(ROOT, "build", "version1.4")
 LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7, LEVEL10: 10, VERSION_1_0: 10, VERSION_1_1: 11, VERSION_1_2: 13,
-          VERSION_1_3: 14}
-IN_CI = OLDER, VERSION_1_3
+          VERSION_1_3: 14, VERSION_1_4: 15}
+IN_CI = OLDER, VERSION_1_4
 other_release = pytest.mark.other_release  # for a test that needs the programs of a release that is not in IN_CI
 
 
