@@ -44,7 +44,7 @@ STARTS = ["id", "cursor", "now", "oldest", "name", "checkpoint", "name+id", "nam
           "checkpoint+cursor", "checkpoint+name", "checkpoint+name+cursor"]
 
 # The earlier release whose programs and libraries the consumer may use, as a folder of build/.
-RELEASES = {"none": None, "1.2.0": "version1.2", "1.3.0": "version1.3"}
+RELEASES = {"none": None, "1.2.0": "version1.2", "1.3.0": "version1.3", "1.4.0": "version1.4"}
 
 COPIES = {
     "Python mirror": functools.partial(copies.Mirror, command=programs.python_mirror),

@@ -9,7 +9,7 @@ from typing import Any
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("CHANGEAGENT_BIN", ROOT / "build/bin"))
 HAS_ALL_RELEASES = "ALL_RELEASES" in os.environ
-EARLIER_PROGRAMS = ROOT / "build" / ("level10" if HAS_ALL_RELEASES else "version1.3") / "build/bin"
+EARLIER_PROGRAMS = ROOT / "build" / ("level10" if HAS_ALL_RELEASES else "version1.4") / "build/bin"
 LEVEL7 = ROOT / "build/level7"
 PREFIX = "web/"
 BEGIN = time.monotonic()

@@ -17,10 +17,11 @@ from kit.gateway import Gateway
 from kit.harness import ask, check, status, wait_for, wait_leader
 from kit.keys import expect, try_put
 from kit.nodes import history_of, one_node, wait_level
-from kit.releases import LEVELS, OLDER, VERSION_1_3, older_node, older_programs
+from kit.releases import LEVELS, OLDER, VERSION_1_3, VERSION_1_4, older_node, older_programs, other_release
 from kit.retention import set_rule, trim_with_noise
 
-each_tool = pytest.mark.parametrize("release", [None, VERSION_1_3], ids=["today", "version1.3"])
+each_tool = pytest.mark.parametrize("release", [None, pytest.param(VERSION_1_3, marks=other_release), VERSION_1_4],
+                                    ids=["today", "version1.3", "version1.4"])
 BEHIND, TRUNCATED = 4, 7  # exit codes
 
 
@@ -150,13 +151,13 @@ def test_a_position_from_before_a_fork_is_not_derived(sandbox):
     check((row_of(new, "copy")["position"], places(new)["copy"][0]) == (last, 3), row_of(new, "copy"))
 
 
-def test_every_tool_shows_an_incomplete_copy(sandbox):
+@each_tool
+def test_every_tool_shows_an_incomplete_copy(sandbox, release):
     node = wait_level(one_node(sandbox))
     last = put(node, "a")
     expect_done(try_put(node, {"name": "copy", "position": last, "incomplete": True}, consumer=True))
-    for release in None, VERSION_1_3:
-        run(node, "consumer", "set", "copy", "--for", "1h", release=release)
-        run(node, "rollout", last, release=release, code=BEHIND)
+    run(node, "consumer", "set", "copy", "--for", "1h", release=release)
+    run(node, "rollout", last, release=release, code=BEHIND)
     check(row_of(node, "copy")["hold_s"] == 3600 and not places(node), "a follower would resume there")
     for words, code in (["doctor"], 0), (["consumer", "list"], 0), (["rollout", last], BEHIND):
         check("incomplete" in run(node, *words, code=code), words)
@@ -264,6 +265,7 @@ def test_reinstate_marks_the_followers_once_there_is_a_majority(sandbox):
     check([row.get("before_fork") for row in consumer_rows(first)] == [True, None], consumer_rows(first))
 
 
+@other_release
 def test_reinstate_warns_at_earlier_nodes(sandbox):
     node = wait_level(older_node(sandbox, VERSION_1_3), LEVELS[VERSION_1_3])
     check_exit(node, "node", "reinstate", says=["cannot be marked", "consumer remove"])

@@ -1,4 +1,4 @@
-"""The named followers of a tenant live through a rolling upgrade from the release that stored no filters."""
+"""The named followers of a tenant live through a rolling upgrade from an earlier release."""
 import json
 import os
 
@@ -10,7 +10,7 @@ from kit.files import text_of
 from kit.forks import LANGUAGES, open_driver
 from kit.harness import PATIENCE_S, check, wait_for, wait_leader
 from kit.nodes import feature_level, is_ready, wait_level
-from kit.releases import LEVEL, LEVELS, VERSION_1_3, older_programs
+from kit.releases import LEVEL, LEVELS, VERSION_1_3, each_release, older_programs
 
 
 class LibraryConsumer:
@@ -32,12 +32,12 @@ class LibraryConsumer:
 
 
 class EarlierCommand:
-    """Stands in for the C library of 1.3.0, for which no driver is built."""
+    """Stands in for the C library of an earlier release, for which no driver is built."""
 
-    def __init__(self, sandbox, access, name):
+    def __init__(self, sandbox, release, access, name):
         self.path = os.path.join(sandbox.dir, name + ".ndjson")
         with open(self.path, "w") as out:
-            self.process = sandbox.run([os.path.join(older_programs(VERSION_1_3), "changeagent"), "follow", "-o",
+            self.process = sandbox.run([os.path.join(older_programs(release), "changeagent"), "follow", "-o",
                                         "ndjson", "--checkpoint", "--consumer", name, "--credentials",
                                         access["credentials"], "-e", ",".join(access["endpoints"])], stdout=out)
 
@@ -50,20 +50,21 @@ class EarlierCommand:
         self.process.wait(PATIENCE_S)
 
 
-def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch):
-    authority, nodes = start_keyed_nodes(sandbox, 3, older_programs(VERSION_1_3))
-    wait_level(wait_leader(nodes), LEVELS[VERSION_1_3])
+@each_release(VERSION_1_3)
+def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch, release):
+    authority, nodes = start_keyed_nodes(sandbox, 3, older_programs(release))
+    wait_level(wait_leader(nodes), LEVELS[release])
     access = {"endpoints": [node.keyed.api for node in nodes], "credentials": authority.client("shop", read=["shop/*"])}
     keys = []
 
     def start(name, is_earlier):
         language = name.split(".")[1]
         if is_earlier and language == "c":
-            return EarlierCommand(sandbox, access, name)
+            return EarlierCommand(sandbox, release, access, name)
         with monkeypatch.context() as patch:
             if is_earlier:
-                patch.setenv("CHANGEAGENT_NODE", os.path.join(older_programs(VERSION_1_3), "..", "node", "index.js"))
-                patch.setenv("CHANGEAGENT_PYTHON", os.path.join(VERSION_1_3, "client", "python"))
+                patch.setenv("CHANGEAGENT_NODE", os.path.join(older_programs(release), "..", "node", "index.js"))
+                patch.setenv("CHANGEAGENT_PYTHON", os.path.join(release, "client", "python"))
             return LibraryConsumer(sandbox, language, access, name)
 
     def start_all(kind):
@@ -90,7 +91,7 @@ def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch):
     stop_all(stopped)
     leader = wait_leader(nodes)
     for node in sorted(nodes, key=lambda node: node is leader):
-        check(feature_level(node) == LEVELS[VERSION_1_3], "the level has risen too early")
+        check(feature_level(node) == LEVELS[release], "the level has risen too early")
         node.stop()
         node.start()
         wait_for("%s to be ready" % node.name, lambda: is_ready(node))
