@@ -38,7 +38,7 @@ static void try_body(struct span body, bool conditional)
     struct change change;
     uint8_t hash[HASH_SIZE] = {0};
     uint32_t count, walked = 0;
-    limits.conditional = conditional;
+    limits.conditional = limits.data_apart = conditional;
     (void)change_body_hash(body, conditional);
     if (change_body_check(body, CHANGE_PUT, &limits, &count, NULL) != ERR_NONE)
         return;

@@ -212,7 +212,7 @@ enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
     struct change_limits limits = change_limits_default;
     /* Accept conditions and the other optional features in this client-side check; the server
      * decides whether its cluster supports them. */
-    limits.conditional = limits.data_apart = true;
+    limits.conditional = true;
     limits.feature_level = form == CHANGE_IMPORT ? UINT64_MAX : CONDITIONS_LEVEL_CURSORS;
     enum err err = change_body_check(body, form, &limits, &count, &detail);
     if (err == ERR_LIMIT && limit_text(body, &limits, text))

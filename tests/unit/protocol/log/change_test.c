@@ -9,10 +9,13 @@
 static const struct change_limits *const limits = &change_limits_default;
 static const uint8_t start[HASH_SIZE];
 
+/* Checks a put as feature level 1 does, where the limit of a change covers all its fields. */
 static enum err check(const struct bytes *body)
 {
+    struct change_limits one = *limits;
+    one.data_apart = false;
     uint32_t count;
-    return change_body_check(bytes_span(body), CHANGE_PUT, limits, &count, NULL);
+    return change_body_check(bytes_span(body), CHANGE_PUT, &one, &count, NULL);
 }
 
 static void begin_change(struct bytes *out, uint32_t pairs)
@@ -117,11 +120,9 @@ TEST(a_change_of_the_largest_size_can_be_imported)
 /* From feature level 2 on, the limit is for the data, so a file of exactly 1 MiB can be stored. */
 TEST(data_of_the_largest_size_has_room_for_tags_beside_it)
 {
-    struct change_limits two = *limits;
     uint32_t count;
     struct change change = sample();
     uint8_t *data = bytes_zeroed(1, limits->change_bytes_max + 1);
-    two.data_apart = true;
     for (uint32_t more = 0; more < 2; more++) {
         SCOPED(bytes) put = {0}, import = {0};
         change.data = SPAN(data, limits->change_bytes_max + more);
@@ -130,13 +131,13 @@ TEST(data_of_the_largest_size_has_room_for_tags_beside_it)
         change_body_begin(&put, 1);
         change_body_add(&put, &change);
         enum err expected = more > 0 ? ERR_LIMIT : ERR_NONE;
-        CHECK(change_body_check(bytes_span(&put), CHANGE_PUT, &two, &count, NULL) == expected);
+        CHECK(change_body_check(bytes_span(&put), CHANGE_PUT, limits, &count, NULL) == expected);
         CHECK(check(&put) == ERR_LIMIT);
         change.id = change.ts = INT64_MAX;
         change.hash = SPAN(start, sizeof start);
         change_body_begin(&import, 1);
         change_body_add(&import, &change);
-        CHECK(change_body_check(bytes_span(&import), CHANGE_IMPORT, &two, &count, NULL) ==
+        CHECK(change_body_check(bytes_span(&import), CHANGE_IMPORT, limits, &count, NULL) ==
               expected);
     }
     bytes_free(data);

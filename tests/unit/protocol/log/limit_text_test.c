@@ -30,6 +30,7 @@ TEST(each_limit_is_named_with_the_size)
 {
     struct change_limits limits = change_limits_default;
     struct change change = {.data = SPAN(filler, 1000)};
+    limits.data_apart = false;
     CHECK(says(&change, 2, &limits, ""));
     limits.change_bytes_max = 1020;
     CHECK(says(&change, 1, &limits, "1021 bytes") && says(&change, 1, &limits, "1020"));
