@@ -39,6 +39,16 @@ bool utf8_is_valid(struct span text)
     return true;
 }
 
+struct span utf8_valid_start(struct span text)
+{
+    size_t size = 0, step = 1;
+    while (size < text.size && step > 0) {
+        step = first_size(text.data + size, text.data + text.size);
+        size += step;
+    }
+    return SPAN(text.data, size);
+}
+
 static bool is_control(const uint8_t *at, size_t size)
 {
     return *at < ' ' || *at == 0x7f || (size == 2 && *at == 0xc2 && at[1] < 0xa0);

@@ -11,6 +11,10 @@ bool utf8_is_valid(struct span text);
  * with valid UTF-8. */
 size_t utf8_first_size(struct span text);
 
+/* Returns the text up to its first invalid byte. For valid text that was truncated, this drops the
+ * partial character at the end. */
+struct span utf8_valid_start(struct span text);
+
 /* Removes the first character from `rest`, which must not be empty, and returns it. Returns a dot
  * instead for a control character or an invalid byte. */
 struct span utf8_take_printable(struct span *rest);

@@ -3,6 +3,7 @@
 
 #include "common/keys.h"
 #include "common/text.h"
+#include "common/utf8.h"
 #include "common/version.h"
 #include "protocol/wire.h"
 
@@ -56,7 +57,7 @@ void answer_failed(const struct node_state *state, enum err err, const char *det
     *out = (struct message){.type = MESSAGE_FAILED};
     struct message_failed *failed = &out->failed;
     failed->error = SPAN_TEXT(err_name(err));
-    failed->detail = SPAN_TEXT(detail != NULL ? detail : err_sentence(err));
+    failed->detail = utf8_valid_start(SPAN_TEXT(detail != NULL ? detail : err_sentence(err)));
     failed->retryable = err_retryable(err);
     failed->outcome = SPAN_TEXT(err_outcome_name(err));
     if (failed->retryable)

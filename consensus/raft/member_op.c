@@ -2,6 +2,7 @@
 
 #include "common/keys.h"
 #include "common/text.h"
+#include "common/utf8.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +27,7 @@ static struct span next_word(struct span *rest)
 
 static enum err refuse(char why[MEMBER_OP_WHY_MAX], struct span word, const char *text)
 {
-    int size = word.size < 100 ? (int)word.size : 100;
+    int size = (int)utf8_valid_start(SPAN(word.data, min_u64(word.size, 100))).size;
     snprintf(why, MEMBER_OP_WHY_MAX, "'%.*s': %s", size, (const char *)word.data, text);
     return ERR_BAD_REQUEST;
 }

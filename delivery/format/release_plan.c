@@ -3,6 +3,7 @@
 #include "common/json_out.h"
 #include "common/json_scan.h"
 #include "common/text.h"
+#include "common/utf8.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/ttl.h"
 
@@ -431,8 +432,10 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
     json_out_flag(&json, "passed", plan->has_passed);
     json_out_flag(&json, "hurried", plan->skips_to_promotion);
     json_out_string(&json, "cause", cause_names[plan->cause]);
-    json_out_string(&json, "reason", plan->reason);
-    json_out_string(&json, "message", plan->message);
+    /* The encoder would replace a truncated character with U+FFFD, which may not fit when the plan
+     * is decoded. */
+    json_out_text(&json, "reason", utf8_valid_start(SPAN_TEXT(plan->reason)));
+    json_out_text(&json, "message", utf8_valid_start(SPAN_TEXT(plan->message)));
     json_out_string(&json, "writer", plan->writer);
     encode_flags(&shown, &json);
     json_out_string(&json, "history", history);
@@ -566,12 +569,12 @@ static bool decode_extension(struct release_plan *plan, struct span object)
                          &plan->at_once);
 }
 
-/* Decodes the message and the writer. A missing or overlong string is left empty, and does not make
- * the plan invalid. */
+/* Decodes the message and the writer. An overlong message is truncated. Any other wrong value is
+ * left empty, and does not make the plan invalid. */
 static void decode_record(struct release_plan *plan, struct span object)
 {
     if (!decode_string(find(object, "message"), plan->message, sizeof plan->message))
-        plan->message[0] = '\0';
+        plan->message[utf8_valid_start(SPAN_TEXT(plan->message)).size] = '\0';
     if (!decode_string(find(object, "writer"), plan->writer, sizeof plan->writer))
         plan->writer[0] = '\0';
 }

@@ -1,7 +1,5 @@
 #include "delivery/release/release_action.h"
 
-#include "common/utf8.h"
-
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -24,10 +22,4 @@ void release_action_abort(struct release_action *action, const struct release_pl
     va_start(arguments, format);
     vsnprintf(next->reason, sizeof next->reason, format, arguments);
     va_end(arguments);
-    /* Drop a truncated UTF-8 character. The JSON encoder would replace it with the longer U+FFFD,
-     * and the reason would no longer fit when it is decoded. */
-    size_t size = 0, step;
-    while ((step = utf8_first_size(SPAN_TEXT(next->reason + size))) > 0)
-        size += step;
-    next->reason[size] = '\0';
 }

@@ -109,6 +109,14 @@ def test_the_status_has_the_message_the_time_and_the_change_also_after_the_end(s
     check("-v2\n+v3\n" in said and "app/secret" in said and "hunter2" not in said, said)
 
 
+def test_a_long_message_is_cut_between_characters(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    fleet.publish(version("v2"), *staged(1), "--no-promote", "--message", "€" * 1365)
+    stored = json.loads(fleet.run("get", ".release/%s/plan" % fleet.prefix, "--raw").stdout)
+    status = json.loads(fleet.release("status", "-o", "json").stdout)
+    check(stored["message"] == status["message"] == "€" * 341, status)
+
+
 def test_the_diff_of_a_release_that_deletes_a_private_key_hides_added_files(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.publish(version("v1") | {"secret": b"hunter2\n"}, "--private", "secret")

@@ -84,6 +84,21 @@ TEST(rounds_and_roles_survive_json)
     CHECK(read.survey == RELEASE_SURVEY_DONE && release_plan_bake_s(&read) == 0);
 }
 
+/* Earlier releases store U+FFFD in place of a truncated character. */
+TEST(an_overlong_message_keeps_its_start)
+{
+    SCOPED(bytes) sample = {0}, text = {0};
+    SCOPED(release_plan) plan = {0};
+    encode_sample(&sample);
+    bytes_append_span(&text, SPAN_TEXT("{\"message\":\""));
+    for (int i = 0; i < RELEASE_MESSAGE_SIZE - 2; i++)
+        bytes_append(&text, "m", 1);
+    bytes_append_span(&text, SPAN_TEXT("\ufffd\","));
+    bytes_append(&text, sample.data + 1, sample.size - 1);
+    CHECK(release_plan_decode(&plan, bytes_span(&text)));
+    CHECK_NUMBER(strlen(plan.message), RELEASE_MESSAGE_SIZE - 2);
+}
+
 TEST(a_damaged_plan_is_rejected_or_stays_within_its_stages)
 {
     SCOPED(bytes) text = {0};
