@@ -5,11 +5,13 @@
 
 #include <assert.h>
 
+enum { CHANGES_DEPTH_MAX = JSON_DEPTH_MAX + 3 };
+
 struct scan {
     struct span text;
     size_t at;
-    uint32_t depth;
-    uint8_t objects[JSON_DEPTH_MAX / 8]; /* one bit per open bracket, set for an object */
+    uint32_t depth, depth_max;
+    uint8_t objects[CHANGES_DEPTH_MAX / 8 + 1]; /* one bit per open bracket, set for an object */
     const char *wrong;
 };
 
@@ -146,7 +148,7 @@ static bool open_bracket(struct scan *scan)
 {
     uint32_t slot = scan->depth;
     bool is_object = peek(scan) == '{';
-    if (slot == JSON_DEPTH_MAX)
+    if (slot == scan->depth_max)
         return fail(scan, "it is more than 512 levels deep");
     scan->objects[slot / 8] &= (uint8_t)~(1u << slot % 8);
     scan->objects[slot / 8] |= (uint8_t)(is_object << slot % 8);
@@ -203,13 +205,23 @@ static bool scan_value(struct scan *scan)
     return scan->at == scan->text.size || fail(scan, "there is extra data after the end");
 }
 
-bool json_check(struct span text, struct json_fault *fault)
+static bool check(struct span text, uint32_t depth_max, struct json_fault *fault)
 {
-    struct scan scan = {.text = text};
+    struct scan scan = {.text = text, .depth_max = depth_max};
     bool fine =
         text.size == 0 || utf8_is_valid(text) ? scan_value(&scan) : fail(&scan, "it is not UTF-8");
     *fault = (struct json_fault){scan.at, scan.wrong};
     return fine;
+}
+
+bool json_check(struct span text, struct json_fault *fault)
+{
+    return check(text, JSON_DEPTH_MAX, fault);
+}
+
+bool json_check_changes(struct span text, struct json_fault *fault)
+{
+    return check(text, CHANGES_DEPTH_MAX, fault);
 }
 
 /* ---- parts ----------------------------------------------------------------------------------- */

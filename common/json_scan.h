@@ -17,6 +17,10 @@ struct json_fault {
 /* Returns true if the text is exactly one JSON value, optionally surrounded by whitespace. */
 bool json_check(struct span text, struct json_fault *fault);
 
+/* Like json_check, with room for the levels of {"changes":[{"data":…}]} around the deepest value.
+ */
+bool json_check_changes(struct span text, struct json_fault *fault);
+
 /* ---- parts of a text that json_check accepted ------------------------------------------------ */
 
 /* Returns the value without surrounding whitespace. Its first byte identifies its type. */

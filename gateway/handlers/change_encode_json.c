@@ -194,7 +194,7 @@ enum err change_encode_json(struct span text, const struct encode_options *optio
     struct json_fault fault;
     struct span list;
     text = utf8_without_bom(text);
-    if (!json_check(text, &fault)) {
+    if (!json_check_changes(text, &fault)) {
         snprintf(wrong, ENCODE_WRONG_MAX, "the body is not JSON: %s (byte %zu)", fault.wrong,
                  fault.at + 1);
         return ERR_BAD_REQUEST;

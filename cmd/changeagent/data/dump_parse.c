@@ -95,7 +95,7 @@ static bool parse(struct dump_record *record, struct span line, bool is_dump,
 {
     struct change_json json = {0};
     struct json_fault fault;
-    if (!json_check(line, &fault) || json_trim(line).data[0] != '{') {
+    if (!json_check_changes(line, &fault) || json_trim(line).data[0] != '{') {
         explain_syntax(line, &fault, is_dump, wrong);
         return false;
     }
