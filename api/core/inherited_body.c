@@ -23,6 +23,8 @@ static bool encode_changes(struct span body, bool keeps_marks, struct inheritanc
             key_tags_is_private(known, change.key)) {
             private_mark_set(change.headers, &headers);
             change.headers = bytes_span(&headers);
+            if (headers.size > CHANGE_HEADERS_MAX || wire_check(change.headers) != ERR_NONE)
+                return false;
         }
         if (is_heir || headers.size > 0)
             change_body_add(out, &change);

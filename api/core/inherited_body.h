@@ -17,8 +17,8 @@ uint32_t inherited_body_list_keys(struct span body, bool keeps_marks, struct byt
 
 /* Rewrites a client's valid body into `out`, which must be empty. On entry, `known` holds the tags
  * that the keys have before this put; on return, it holds their tags after the put. The caller sets
- * `ticket` and `after` in `mark`. Returns false if a key is not in `known` or the body becomes too
- * large for an entry; `known` must then not be used for further puts. */
+ * `ticket` and `after` in `mark`. Returns false if a key is not in `known`, or if the body or the
+ * headers of a change become too large; `known` must then not be used for further puts. */
 bool inherited_body_encode(struct span body, bool keeps_marks, struct inheritance *mark,
                            struct key_tags *known, struct bytes *out);
 

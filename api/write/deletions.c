@@ -180,9 +180,11 @@ static void send_unchanged(struct api *api, struct queued_write *queued)
 {
     const char *detail =
         queued->inherits && inheritance_is_needed(entry_of(queued).body)
-            ? "body: larger than 4 MiB with the tags that its deletions inherit; delete fewer keys "
-              "in one put"
-            : "body: larger than 4 MiB with the private marks that it keeps; write less in one put";
+            ? "body: larger than 4 MiB with the tags that its deletions inherit, or a change has "
+              "no "
+              "room for the private mark in its headers; delete fewer keys, or send fewer headers"
+            : "body: larger than 4 MiB with the private marks that it keeps, or a change has no "
+              "room for one in its headers; write less in one put, or send fewer headers";
     if (queued->inherits)
         writes_refuse_unless_done(api, queued->write, ERR_LIMIT, SPAN_TEXT(detail));
     else

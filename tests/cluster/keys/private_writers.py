@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import backup, restore_in_place
 from kit.changes import Connection, keyed
-from kit.commands import cli, execute
+from kit.commands import check_exit, cli, execute
 from kit.consul import Consul
 from kit.credentials import Node
 from kit.files import write_files
@@ -383,3 +383,13 @@ def test_the_private_mark_with_an_earlier_release(sandbox):
     shell.argv[0] = program
     shell.put("t/deleted", "new")
     same((marks(shell, "t/live"), marks(shell, "t/deleted")), ([True, True, False], [True, True]))
+
+
+def test_a_put_without_room_for_the_private_mark_is_told_why(sandbox):
+    node = new_shell(sandbox).node
+    check_exit(node, "put", "secret", "old", "--mark-private")
+    many = [word for number in range(64) for word in ("--header", "h%d=1" % number)]
+    for headers in many, ["--header", "h=" + "x" * 16378]:
+        check_exit(node, "put", "secret", "new", *headers, code=1, says=["E_LIMIT", "private mark"])
+        check_exit(node, "put", "plain", "new", *headers)
+    check_exit(node, "put", "secret", "new", *many[2:])
