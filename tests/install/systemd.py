@@ -222,7 +222,7 @@ def two_machines_of_one_image_enroll_and_one_is_revoked(n1, n2, n3):
 
 
 def the_other_services_run_from_their_sample_files(n1, n2, n3):
-    n1.run(manual("client gateway") + "cp ca/{gateway,checkpointer,outbox}.cred .")
+    n1.run(manual("client gateway").replace("shop/", "nginx/") + "cp ca/{gateway,checkpointer,outbox}.cred .")
     n1.run("pg_createcluster --start $(ls /usr/lib/postgresql) main && sudo -u postgres createdb shop")
     n1.run(manual("--schema") + manual("/srv/checkpoints"))
     for name in "gateway", "checkpointer", "outbox":

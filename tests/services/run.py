@@ -185,14 +185,14 @@ class Story:
             self.command(manual("--undo", "recipes.md").replace("nginx", self.name).replace("release", self.name) * 2)
 
     def the_pipeline_waits_for_its_approval(self):
-        def job(words):
-            return self.command("export CHANGEAGENT_CREDENTIALS=$PWD/ca/ci.cred CANARIES=%s BAKE=3s\n%s"
-                                % (self.canary, manual(words, "recipes.md")))
+        def job(words, name="ci"):
+            return self.command("export CHANGEAGENT_CREDENTIALS=$PWD/ca/%s.cred CANARIES=%s BAKE=3s\n%s"
+                                % (name, self.canary, manual(words, "recipes.md")))
         old = self.version
         self.edit("v4")
         self.command(manual("client ci", "recipes.md") + "git init -q && git add nginx && "
                      "git -c user.name=A -c user.email=a@example.test commit -qm 'Serve v4'")
-        check("+location /version { return 200 v4; }" in job("--dry-run"), "the review does not show the change")
+        check("+location /version { return 200 v4; }" in job("--dry-run", "review"), "the review shows no change")
         with self.changing_to("v4"):
             job("--supersede")
             for user, version in zip(self.users, ("v4", old, old)):

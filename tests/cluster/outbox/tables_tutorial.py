@@ -2,6 +2,7 @@
 
 The server is empty, and authenticates as Debian's does. Only `sudo` acts as its superuser.
 """
+import re
 import shutil
 import tempfile
 
@@ -36,6 +37,9 @@ def test_the_tutorial_works_as_written(shell):
     steps = steps_of(PAGE)
     for step in steps[:1] + steps:
         shell.play(*step)
+        if "rollout shop/" in step[1]:
+            said = shell.run("source", "cat relay.log")[1]
+            check("relay_works" in said and not re.search("cannot_report|not_watched|E_DENIED", said), said)
 
 
 def test_the_tutorial_has_the_grants_of_the_reference():
