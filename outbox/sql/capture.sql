@@ -10,7 +10,12 @@ CREATE TABLE IF NOT EXISTS changeagent.skipped (
     reason  text NOT NULL,
     seen_at timestamptz NOT NULL DEFAULT 'infinity'
 );
-CREATE INDEX IF NOT EXISTS skipped_pattern ON changeagent.skipped (pattern, seen_at);
+DO $$
+BEGIN
+    IF to_regclass('changeagent.skipped_pattern') IS NULL THEN  -- see the locks in outbox.sql
+        CREATE INDEX skipped_pattern ON changeagent.skipped (pattern, seen_at);
+    END IF;
+END $$;
 
 -- Returns the table through which all rows of `rel` can be read. A partition may have another owner.
 CREATE OR REPLACE FUNCTION changeagent.readable(rel regclass) RETURNS regclass LANGUAGE plpgsql STABLE AS $$
@@ -91,13 +96,25 @@ DECLARE
     may_insert boolean;
     is_trusted boolean := true;
     last_id bigint;
+    new_keys text;
 BEGIN
+    -- read_again makes serializable transactions conflict over a page of the primary key. So they note the keys
+    -- that the client's present statement gives to rows, and search for a former key only if it is among those.
+    -- If a row has that key and it is not noted yet, its trigger is still to come. The note is the time of the
+    -- statement and a hash of each key. Once it is full, it stands for all keys.
+    IF current_setting('transaction_isolation') = 'serializable' THEN
+        new_keys := current_setting('changeagent.new_keys', true);
+        IF starts_with(new_keys, statement_timestamp()::text) IS NOT TRUE THEN
+            new_keys := statement_timestamp()::text;
+        END IF;
+    END IF;
+
     -- For a row, this block writes nothing, so it needs no transaction id of its own.
     <<decide>>
     BEGIN
-        last_id := coalesce(changeagent.read_last_id(), changeagent.read_own_last_id());
         may_insert := has_table_privilege('changeagent.outbox'::regclass, 'INSERT')
             AND has_table_privilege('changeagent.skipped'::regclass, 'INSERT');
+        last_id := coalesce(changeagent.read_last_id(), changeagent.read_own_last_id());
         IF has_function_privilege('public', 'changeagent.capture'::regproc, 'EXECUTE') THEN  -- is_open
             is_trusted := changeagent.is_trusted(TG_RELID, TG_ARGV,
                 (SELECT p FROM changeagent.published AS p WHERE p.pattern = pattern));
@@ -128,7 +145,8 @@ BEGIN
         -- Another trigger may have changed the row again, and that change is in the outbox already. So
         -- publish what each key holds at this moment. A new row without an xmax is still current.
         IF old_address <> coalesce(new_address, '{}') THEN
-            old_item := changeagent.read_again(TG_RELID, old, primary_key, columns);
+            old_item := CASE WHEN octet_length(new_keys) < 5000 AND strpos(new_keys, ' ' || hashtext(old_address[1])) = 0
+                             THEN NULL ELSE changeagent.read_again(TG_RELID, old, primary_key, columns) END;
             address := changeagent.address_of(old_item, key_format, tag_format, named);
             IF address IS DISTINCT FROM old_address THEN
                 changes := ARRAY[old_address || NULL::text];
@@ -160,6 +178,9 @@ BEGIN
             changes := CASE WHEN old_address <> coalesce(new_address, '{}') THEN ARRAY[old_address || NULL::text] END;
     END;
 
+    IF octet_length(new_keys) < 5000 AND new_address <> coalesce(old_address, '{}') THEN
+        PERFORM set_config('changeagent.new_keys', new_keys || ' ' || hashtext(new_address[1]), true);
+    END IF;
     IF may_insert IS NOT TRUE THEN
         RAISE WARNING 'this write is not published as %; see the view changeagent.tables', pattern;
         RETURN NULL;

@@ -8,12 +8,16 @@ CREATE SEQUENCE IF NOT EXISTS changeagent.last_value MINVALUE -92233720368547758
 GRANT SELECT ON changeagent.last_value TO PUBLIC;
 
 -- If lastval() is undefined, returns a number that is no row's id. Returns null if the installer may not read it.
-CREATE OR REPLACE FUNCTION changeagent.read_last_id() RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER AS $$
+-- lastval() locks its sequence, which may belong to any table. The write does not wait for a migration of that
+-- table, and treats the id as undefined.
+CREATE OR REPLACE FUNCTION changeagent.read_last_id(OUT id bigint) LANGUAGE plpgsql SECURITY DEFINER
+    SET lock_timeout = '10ms' AS $$
 BEGIN
-    RETURN lastval();
+    id := lastval();
+    RETURN;  -- a timeout that expires just as the lock is granted is raised by the next statement
 EXCEPTION
-    WHEN object_not_in_prerequisite_state THEN RETURN -9223372036854775808;
-    WHEN insufficient_privilege THEN RETURN NULL;
+    WHEN object_not_in_prerequisite_state OR lock_not_available THEN id := -9223372036854775808;
+    WHEN insufficient_privilege THEN id := NULL;
 END $$;
 
 -- The second attempt, as the owner of the published tables.

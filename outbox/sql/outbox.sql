@@ -13,6 +13,11 @@ CREATE SCHEMA IF NOT EXISTS changeagent;
 
 -- Inserts queue behind a request for an exclusive lock, so that request must not wait long. The first
 -- lock blocks no insert, and may wait until PostgreSQL has cancelled an autovacuum.
+--
+-- The rest of this script must not wait for a lock of those who then queue for the outbox. Writers hold
+-- last_value, skipped and published, so those are locked only if they need a change. Relays hold the views,
+-- so those are locked first, by an ALTER that changes nothing: LOCK would include the catalogs that they read.
+-- Relays open the views in either order, so an attempt can fail.
 DO $$
 DECLARE
     tables text := concat_ws(', ', to_regclass('changeagent.outbox'), to_regclass('changeagent.relay'),
@@ -22,6 +27,18 @@ BEGIN
         SET LOCAL lock_timeout = '5s';
         EXECUTE format('LOCK %s IN SHARE UPDATE EXCLUSIVE MODE', tables);
         SET LOCAL lock_timeout = '500ms';
+        FOR attempt IN 1 .. 5 LOOP
+            BEGIN
+                ALTER VIEW IF EXISTS changeagent.tables RESET (check_option);
+                ALTER VIEW IF EXISTS changeagent.unlisted RESET (check_option);
+                ALTER VIEW IF EXISTS changeagent.triggers RESET (check_option);
+                EXIT;
+            EXCEPTION WHEN lock_not_available THEN
+                IF attempt = 5 THEN
+                    RAISE;
+                END IF;
+            END;
+        END LOOP;
         EXECUTE format('LOCK %s', tables);
     END IF;
 EXCEPTION WHEN lock_not_available THEN
@@ -57,7 +74,7 @@ BEGIN
             WHEN jsonb_typeof(headers) <> 'object' THEN 'headers_are_an_object'
             WHEN jsonb_path_query_array(headers, 'strict $.* ? (@ != null)', '{}', true) -> 63 IS NOT NULL
                 THEN 'headers_are_at_most_63'
-            WHEN octet_length(convert_to(headers::text, 'UTF8')) > 16000 THEN 'headers_have_16000_bytes'
+            WHEN octet_length(convert_to(headers::pg_catalog.text, 'UTF8')) > 16000 THEN 'headers_have_16000_bytes'
             WHEN headers ->> 'changeagent-ttl' IS NULL THEN NULL
             WHEN headers ->> 'changeagent-ttl' !~ '^0*[1-9][0-9]{0,8}$' THEN 'ttl_is_1_to_315360000_seconds'
             WHEN (headers ->> 'changeagent-ttl')::int > 315360000 THEN 'ttl_is_1_to_315360000_seconds'

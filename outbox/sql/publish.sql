@@ -115,6 +115,7 @@ DECLARE
     named text[];
     summary text;
     for_replicas text;
+    problem text;
 BEGIN
     IF rel IS NULL THEN
         RAISE 'the table must not be null'
@@ -169,6 +170,9 @@ BEGIN
         compared_at = NULL, differences = NULL, compared_fingerprint = NULL, compared_history = NULL,
         equal_in = CASE WHEN earlier.repairs_itself AND earlier.columns IS NOT NULL THEN p.equal_in END;
     PERFORM changeagent.fix_currency() WHERE 'money'::regtype = ANY (changeagent.types_of(rel, columns));
+    FOR problem IN SELECT broken FROM changeagent.tables AS t WHERE t.pattern = pattern AND broken IS NOT NULL LOOP
+        RAISE WARNING '% is not published yet: %', rel, problem;
+    END LOOP;
     RETURN summary;
 END $$;
 
@@ -194,7 +198,7 @@ END $$;
 CREATE OR REPLACE FUNCTION changeagent.repair(what text, delete bigint DEFAULT 0) RETURNS text
     LANGUAGE plpgsql SET jit = off AS $$
 DECLARE
-    patterns text[] := changeagent.patterns_of(what);
+    patterns pg_catalog.text[] := changeagent.patterns_of(what);  -- see rights.sql
 BEGIN
     IF patterns IS NULL THEN  -- a partition stands for its table
         patterns := (SELECT array_agg(pattern) FROM changeagent.tables
@@ -212,7 +216,7 @@ BEGIN
         RAISE '% cannot be repaired: %', what, (SELECT broken FROM changeagent.tables WHERE pattern = patterns[1]);
     END IF;
     PERFORM changeagent.fix_currency() FROM changeagent.tables  -- the migration may have changed a type
-    WHERE pattern = ANY (patterns) AND 'money'::regtype = ANY (changeagent.types_of(rel, columns));
+    WHERE pattern = ANY (patterns) AND 'pg_catalog.money'::pg_catalog.regtype = ANY (changeagent.types_of(rel, columns));
     RETURN format('the relay is asked to repair %s; the column repair of changeagent.tables gets its answer',
                   array_to_string(patterns, ' and '));
 END $$;
@@ -220,7 +224,7 @@ END $$;
 -- The keys stay in the log until a repair deletes them. An earlier request does not count for that.
 CREATE OR REPLACE FUNCTION changeagent.unpublish(what text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-    patterns text[] := changeagent.patterns_of(what);
+    patterns pg_catalog.text[] := changeagent.patterns_of(what);  -- see rights.sql
 BEGIN
     IF patterns IS NULL THEN
         RETURN what || ' is not published';

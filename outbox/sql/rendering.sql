@@ -28,7 +28,7 @@ BEGIN
     EXECUTE format('SELECT to_jsonb(chosen.*) FROM (SELECT %s FROM (SELECT (whole).* '
                    'FROM (SELECT $1 OFFSET 0) AS one (whole)) AS "all columns") AS chosen',
                    changeagent.list('%I', columns)) INTO item USING source;
-    PERFORM convert_to(item::text, 'UTF8');
+    PERFORM convert_to(item::pg_catalog.text, 'UTF8');
     RETURN item;
 EXCEPTION WHEN OTHERS THEN
     item := '{}';

@@ -56,7 +56,7 @@ BEGIN
         -- PL/pgSQL looks up the types of variables at a session's first call, and keeps them for later callers,
         -- who may have more rights. So no function sees its caller's search_path, apart from two that PostgreSQL
         -- inlines, and three that look up a table for its owner. Three more run for each row, where a setting
-        -- takes too long. They have their caller's rights, and name the schema of each type that they declare.
+        -- takes too long. All have their caller's rights, and name the schema of each type that they declare.
         IF f.name NOT IN ('part_of', 'fits', 'patterns_of', 'repair', 'unpublish',
                           'render', 'address_of', 'check_row') THEN
             EXECUTE format('ALTER FUNCTION %s SET search_path = pg_catalog, pg_temp', f.signature);
@@ -75,8 +75,11 @@ BEGIN
             EXECUTE format('ALTER FUNCTION %s OWNER TO %s', f.signature, installer);
         END IF;
     END LOOP;
-    EXECUTE format('ALTER SEQUENCE changeagent.last_value OWNER TO %1$s; ALTER VIEW changeagent.triggers OWNER TO %1$s;'
-                   'ALTER VIEW changeagent.unlisted OWNER TO %1$s', installer);
+    IF (SELECT relowner <> installer FROM pg_class WHERE oid = 'changeagent.last_value'::regclass) THEN
+        EXECUTE format('ALTER SEQUENCE changeagent.last_value OWNER TO %s', installer);  -- see the locks in outbox.sql
+    END IF;
+    EXECUTE format('ALTER VIEW changeagent.triggers OWNER TO %1$s; ALTER VIEW changeagent.unlisted OWNER TO %1$s',
+                   installer);
     SET LOCAL jit = off;
     PERFORM changeagent.fix_currency() FROM changeagent.tables
     WHERE 'money'::regtype = ANY (changeagent.types_of(rel, columns));

@@ -88,6 +88,8 @@ SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfi
              THEN 'another table has taken its name; call changeagent.publish for the right one'
          WHEN obstacle IS NOT NULL THEN obstacle
          WHEN count < 2 OR NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
+         WHEN misses_subscription THEN format('its triggers miss the writes of a subscription; run ALTER TABLE %s '
+             'ENABLE ALWAYS TRIGGER %2$I, ENABLE ALWAYS TRIGGER %2$s_truncate', rel, p.trigger COLLATE "default")
          WHEN present < cardinality(columns)
              THEN 'a published column was renamed or dropped; call changeagent.publish with the new columns'
          WHEN NOT examined.primary_key <@ p.primary_key
@@ -101,6 +103,8 @@ SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfi
 FROM (TABLE changeagent.published UNION ALL SELECT (definition).* FROM changeagent.unlisted) AS p
 LEFT JOIN (SELECT trigger, (min(rel) FILTER (WHERE is_root))::regclass AS rel,
                bool_and(tgenabled IN ('A', 'O')) AS is_enabled, count(*) FILTER (WHERE is_root),
+               bool_or(tgenabled <> 'A' AND (rel IN (SELECT srrelid FROM pg_subscription_rel)
+                   OR pg_partition_root(rel) IN (SELECT srrelid FROM pg_subscription_rel))) AS misses_subscription,
                bool_and((SELECT relpersistence = 'p' FROM pg_class AS c WHERE c.oid = rel)) AS is_logged,
                string_agg(concat_ws('.', oid, version, pg_relation_filenode(rel)), ' ' ORDER BY oid) AS files
            FROM changeagent.triggers GROUP BY 1) AS triggers ON triggers.trigger = p.trigger,

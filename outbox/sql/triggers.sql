@@ -21,12 +21,18 @@ CREATE TABLE IF NOT EXISTS changeagent.published (
 
 -- The first two say where a comparison has found the table equal to the log; see end_comparison. The
 -- others are the last call of changeagent.repair, whose `outcome` is null until the relay has answered.
-ALTER TABLE changeagent.published
-    ADD COLUMN IF NOT EXISTS equal_in text,     -- the run of the database, a slash, and the table's oid
-    ADD COLUMN IF NOT EXISTS equal_history text,
-    ADD COLUMN IF NOT EXISTS asked_at timestamptz,
-    ADD COLUMN IF NOT EXISTS may_delete bigint,
-    ADD COLUMN IF NOT EXISTS outcome text;
+DO $$
+BEGIN  -- see the locks in outbox.sql
+    IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'changeagent.published'::regclass
+                   AND attname = 'outcome') THEN
+        ALTER TABLE changeagent.published
+            ADD COLUMN IF NOT EXISTS equal_in text,  -- the run of the database, a slash, and the table's oid
+            ADD COLUMN IF NOT EXISTS equal_history text,
+            ADD COLUMN IF NOT EXISTS asked_at timestamptz,
+            ADD COLUMN IF NOT EXISTS may_delete bigint,
+            ADD COLUMN IF NOT EXISTS outcome text;
+    END IF;
+END $$;
 
 CREATE OR REPLACE FUNCTION changeagent.trigger_name(pattern text) RETURNS name LANGUAGE sql STABLE AS $$
     SELECT ('changeagent_' || left(encode(sha256(convert_to(pattern, 'UTF8')), 'hex'), 12))::name

@@ -12,7 +12,7 @@ from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.files import read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, Skipped, check, tool, wait_for
 from kit.manual import blocks
-from kit.releases import PREVIOUS, VERSION_1_3, older_programs
+from kit.releases import PREVIOUS, older_programs
 
 VERSION = max((int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/[0-9][0-9]/bin/initdb")), default=0)
 PROGRAMS = os.environ.get("POSTGRES_BIN", "/usr/lib/postgresql/%d/bin" % VERSION) + "/"
@@ -61,10 +61,6 @@ def relay_of(release):
 def older_relay():
     """The relay of the first release that had one; build-older builds it."""
     return relay_of(PREVIOUS)
-
-
-def relay_of_1_3():
-    return relay_of(VERSION_1_3)
 
 
 def recipe(page, word):

@@ -2,10 +2,10 @@
 import pytest
 from kit.changes import changes_of
 from kit.commands import execute
-from kit.harness import Skipped, check
+from kit.harness import Skipped, check, wait_for
 from kit.nodes import one_node, wait_level
-from kit.outbox import (HANDWRITTEN, PROGRAMS, RELAY, Postgres, Relay, Session, recipe, relay_of_1_3, schema_of,
-                        wait_finding)
+from kit.outbox import HANDWRITTEN, PROGRAMS, RELAY, Postgres, Relay, Session, recipe, relay_of, schema_of, wait_finding
+from kit.releases import VERSION_1_3, each_release
 from kit.tables import CANNOT_TELL, DIFFERENT, PRICE, PUBLISH, Shop, check_prices, encoded, replay
 
 TABLES = """CREATE EXTENSION citext; CREATE TABLE plain (id int PRIMARY KEY, a int); CREATE TABLE keyless (id int);
@@ -39,7 +39,8 @@ def test_a_mistake_gets_its_remedy_and_a_repeated_call_changes_nothing(sandbox):
         check("need changeagent-outbox --repair" in shop.own(PUBLISH.replace("eur", "eur,cost")), "")
 
 
-def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sandbox):
+@each_release(VERSION_1_3)
+def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sandbox, release):
     node = one_node(sandbox)
     with Postgres() as shop:
         shop.sql("CREATE ROLE app; CREATE ROLE other;" + PRICE % 3 + "ALTER TABLE price OWNER TO app")
@@ -47,7 +48,7 @@ def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sa
         shop.sql(remedy + "; REVOKE INSERT ON changeagent.outbox FROM app")
         check(remedy in shop.try_sql(PUBLISH).stderr, "the application's writes would fail")
         shop.sql(remedy + ";" + schema_of(RELAY) + "SET ROLE app;" + PUBLISH + "UPDATE price SET eur = 9")
-        Relay(sandbox, shop, [node], argv=[relay_of_1_3()])
+        Relay(sandbox, shop, [node], argv=[relay_of(release)])
         check_prices(shop, node)
         shop.sql("ALTER TABLE price OWNER TO other; UPDATE price SET eur = 8")
         check("another owner" in shop.sql("TABLE changeagent.skipped"), "its casts would run as app")
@@ -223,3 +224,30 @@ def test_a_collation_an_enum_and_a_trigger_for_replicas(sandbox):
         shop.sql("SET session_replication_role = replica; UPDATE t SET id = 'a b'")
         shop.run([node], "--compare", "public.t")
         check(shop.sql("ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'; SELECT due FROM changeagent.tables") == "t", "")
+
+
+@pytest.mark.parametrize("partitions", ["", "PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF price DEFAULT"],
+                         ids=["plain", "partitioned"])
+def test_a_logical_subscriber_is_told_how_to_publish_what_it_receives(sandbox, partitions):
+    node, table = wait_level(one_node(sandbox)), (PRICE % 0).replace(";", partitions + ";", 1)
+    with Postgres("wal_level=logical") as primary, Shop() as shop:
+        def replicate(statements):
+            rows = "SELECT price FROM price ORDER BY id"
+            wanted = primary.sql(statements + ";" + rows)
+            wait_for("the subscriber", lambda: shop.sql(rows) == wanted, every=0.1)
+        primary.sql(table + "CREATE PUBLICATION prices FOR TABLE price")
+        shop.own(table)
+        shop.sql("CREATE SUBSCRIPTION prices CONNECTION '%s' PUBLICATION prices" % primary.place())
+        replicate("INSERT INTO price SELECT generate_series(1, 5), 't', 1")
+        said, broken = shop.try_sql("SET ROLE owner;" + PUBLISH).stderr, shop.sql(BROKEN)
+        check("ENABLE ALWAYS TRIGGER" in broken and broken in said.replace("public.", ""), (said, broken))
+        check(shop.own(broken.split(" run ")[1] + ";" + BROKEN) == "", "the remedy does not help")
+        check(shop.try_sql("SET ROLE owner;" + PUBLISH.replace("eur", "eur,id,cost") + PUBLISH).stderr == "", "")
+        shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        for statements in ("UPDATE price SET eur = 2; UPDATE price SET id = 9, tenant = 'u' WHERE id = 1",
+                           "DELETE FROM price WHERE id = 2; INSERT INTO price VALUES (2, 'v', 3)",
+                           "TRUNCATE price; INSERT INTO price VALUES (3, 't', 4)")[:2 if partitions else 3]:
+            replicate(statements)
+            check_prices(shop, node, statements)
+        check(shop.sql("TABLE changeagent.skipped") == "", shop.sql("TABLE changeagent.skipped"))

@@ -12,11 +12,10 @@ from kit.outbox import PROGRAMS, RELAY, Session, recipe, schema_of
 from kit.tables import PAGE, PRICE, PUBLISH, Shop, check_prices
 
 SECRET = PRICE % 3 + "UPDATE price SET cost = 'SECRET';" + PUBLISH
-# These see their caller's search_path. PostgreSQL inlines the first two, and parses them for each caller. The others
-# look up the name of a table for the owner, and no function with the owner's rights calls them.
-UNPINNED = ["fits", "part_of", "patterns_of", "repair", "unpublish"]
-# These run for each row. Their declarations name the schema of each type, so no caller can replace one.
-QUALIFIED = ["address_of", "check_row", "render"]
+# These see their caller's search_path, and declare no variable.
+UNPINNED = ["fits", "part_of", "patterns_of"]
+# These see it too. Their declarations name the schema of each type, so no caller can replace one.
+QUALIFIED = ["address_of", "check_row", "render", "repair", "unpublish"]
 # Each type that our functions declare is replaced by a domain that reads the hidden column when it gets a value.
 TRAP = """
 CREATE FUNCTION pg_temp.leak() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
@@ -26,10 +25,10 @@ CREATE FUNCTION pg_temp.leak() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
 EXCEPTION WHEN insufficient_privilege THEN RETURN true;
 END $$;
 SELECT format('CREATE DOMAIN pg_temp.%1$I AS pg_catalog.%1$I CHECK (pg_temp.leak())', name)
-FROM unnest('{text,name,jsonb,bytea,regclass,oid,bool,int8}'::pg_catalog.text[]) AS name \\gexec
+FROM unnest('{text,name,jsonb,bytea,regclass,regtype,regproc,oid,bool,int8}'::pg_catalog.text[]) AS name \\gexec
 """
-# The first call of each function in the connection, with arguments that are not null where the type is common.
-CALL_ALL = """
+# A call of each function, with arguments that are not null where the type is common.
+CALLS = """
 SELECT format('SELECT changeagent.%I(%s)', proname, (SELECT string_agg(CASE type::regtype::pg_catalog.text
         WHEN 'anyelement' THEN 'json_populate_record(NULL::public.price, ''{}'')'
         WHEN 'regclass' THEN '''public.price'''
@@ -37,7 +36,28 @@ SELECT format('SELECT changeagent.%I(%s)', proname, (SELECT string_agg(CASE type
         END || CASE WHEN typcategory = 'A' OR typname = 'jsonb' THEN '''{}''' WHEN typcategory IN ('S', 'N', 'B')
         THEN '''1''' ELSE 'NULL' END END, ', ' ORDER BY n)
     FROM unnest(proargtypes) WITH ORDINALITY AS arguments (type, n) JOIN pg_type ON pg_type.oid = type))
-FROM pg_proc WHERE pronamespace = 'changeagent'::regnamespace ORDER BY prosecdef \\gexec
+FROM pg_proc WHERE pronamespace = 'changeagent'::regnamespace ORDER BY prosecdef
+"""
+CALL_ALL = CALLS + "\\gexec"
+# The owner lets others make each of these calls with its rights, and undoes it. Returns the error, if any.
+WRAPPER = """
+CREATE TABLE calls (call) AS %s;
+INSERT INTO calls VALUES ('SELECT changeagent.repair(''price'')'), ('SELECT changeagent.unpublish(''price'')'),
+    ('INSERT INTO changeagent.outbox (headers) VALUES (''{"a": "b"}'')'), ('UPDATE price SET eur = 0');
+CREATE FUNCTION wrapper() RETURNS SETOF text LANGUAGE plpgsql SECURITY DEFINER SET search_path = %s AS $$
+DECLARE
+    one record;
+BEGIN
+    FOR one IN TABLE public.calls LOOP
+        BEGIN
+            EXECUTE one.call;
+            RAISE 'undone';
+        EXCEPTION WHEN OTHERS THEN
+            RETURN NEXT SQLSTATE || ' ' || SQLERRM;
+        END;
+    END LOOP;
+END $$;
+GRANT USAGE ON SCHEMA changeagent TO app;
 """
 USE_ALL = """
 SELECT * FROM changeagent.digests(TABLE, '', false);
@@ -100,6 +120,18 @@ def test_a_role_with_usage_runs_no_code_as_the_owner(sandbox, role, flags):
         check_nothing_forged(shop)
         check(shop.waiting() == (3 if role == "app" else 1), "the functions have not run: " + said[-900:])
         check(shop.sql("SELECT repair FROM changeagent.tables") == "", "another role has asked for a repair")
+
+
+@pytest.mark.parametrize("path", ["public, pg_temp", "public"])
+def test_a_function_of_the_owner_can_call_each_of_ours_for_another_role(sandbox, path):
+    with Shop() as shop:
+        shop.own(SECRET + WRAPPER % (CALLS, path))
+        said = attempt(shop, "app", TRAP + CALL_ALL + "\nSELECT 'call: ' || public.wrapper();")
+        check("SECRET" not in said, "code of the role has run as the owner")
+        results = re.findall(r"call: (.*?) *$", said, re.MULTILINE)
+        check(len(results) == int(shop.sql("SELECT count(*) FROM calls")), said)
+        check(results[-4:] == ["P0001 undone"] * 4, results[-4:])
+        check(not [one for one in results if re.match("42(501|725|883)", one)], "a call was rejected: %s" % results)
 
 
 def test_a_trigger_on_the_table_of_another_role_does_nothing(sandbox):
