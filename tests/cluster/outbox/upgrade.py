@@ -6,10 +6,10 @@ import pytest
 from kit.backups import backup, restore_in_place
 from kit.commands import endpoints_of, execute
 from kit.files import write_file
-from kit.harness import Sandbox, ask_until, check, tool, wait_for, wait_leader
-from kit.nodes import wait_level
-from kit.outbox import PROGRAMS, RELAY, Postgres, Relay, Session, arrived, check_arrived, recipe, schema_of
-from kit.releases import LEVEL, LEVELS, VERSION_1_2, VERSION_1_3, each_release, older_node, older_programs
+from kit.harness import Sandbox, ask_until, check, has_long_form, tool, wait_for, wait_leader
+from kit.nodes import one_node, wait_level
+from kit.outbox import PROGRAMS, RELAY, Postgres, Relay, Session, arrived, check_arrived, recipe, relay_of, schema_of
+from kit.releases import LEVEL, LEVELS, VERSION_1_2, VERSION_1_3, VERSION_1_4, each_release, older_node, older_programs
 from kit.tables import PAGE, PRICE as TABLE, PUBLISH, Shop, check_prices
 from kit.validators import Validator, set_validator
 
@@ -58,6 +58,30 @@ def leave_put_unfinished(sandbox: Sandbox, shop: Postgres, node: tool.Node, rela
     reader.sql("COMMIT")
     check(shop.sql("SELECT ids = ARRAY(SELECT id FROM changeagent.outbox) FROM changeagent.relay") == "t",
           "no put is under way: %s" % shop.sql(STORED))
+
+
+def wait_writes(shop):
+    """Waits until each client of start_load has written ten times more."""
+    before = shop.sql("SELECT array_agg(eur ORDER BY id) FROM price WHERE id <= 4")
+    wait_for("the load", lambda: shop.sql("SELECT bool_and(eur > ('%s'::numeric[])[id] + 10) FROM price WHERE id <= 4"
+                                          % before) == "t", every=0.1)
+
+
+def start_load(sandbox, shop):
+    """Four clients write 200 times a second in all. A client stops at its first error."""
+    script = write_file(sandbox.dir + "/write.sql", "UPDATE price SET eur = eur + 1 WHERE id = :client_id + 1;")
+    load = sandbox.run([PROGRAMS + "pgbench", "-n", "-c4", "-R200", "-T120", "-f", script, shop.place() + " user=app"])
+    wait_writes(shop)
+    return load
+
+
+def stop_load(shop, load):
+    """Fails if a client has stopped, or a write was skipped."""
+    wait_writes(shop)
+    load.kill()
+    load.wait()
+    wait_for("its end", lambda: not shop.sql("SELECT 1 FROM pg_stat_activity WHERE application_name = 'pgbench'"))
+    check(shop.sql("TABLE changeagent.skipped") == "", shop.sql("TABLE changeagent.skipped"))
 
 
 @each_release(VERSION_1_2)
@@ -131,7 +155,8 @@ def test_the_grants_and_dumps_of_an_earlier_schema_can_be_applied(sandbox: Sandb
         upgrade_schema(shop)
         shop.sql("GRANT EXECUTE ON FUNCTION changeagent.tags_are_valid(text[]) TO PUBLIC")
         check(shop.sql("""SELECT changeagent.tags_are_valid('{a}'), changeagent.tags_are_valid('{""}')""") == "t|f", "")
-        shop.sql("DROP SCHEMA changeagent CASCADE")
+        if LEVELS[release] < LEVELS[VERSION_1_4]:  # the schema has objects that such a dump does not drop
+            shop.sql("DROP SCHEMA changeagent CASCADE")
         execute(PROGRAMS + "pg_restore", "--clean", "--if-exists", "-1", "-d", shop.place(), saved, code=0)
         upgrade_schema(shop)
         check(shop.sql("SELECT key FROM changeagent.outbox") == "waiting", shop.sql(STORED))
@@ -165,25 +190,23 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, release, 
             relay = start_relay(RELAY, "this")
             shop.run([node], "--compare", "price")
 
-        script = write_file(sandbox.dir + "/write.sql", "UPDATE price SET eur = eur + 1 WHERE id = :client_id + 1;")
-        load = sandbox.run([PROGRAMS + "pgbench", "-n", "-c2", "-R200", "-T120", "-f", script,
-                            shop.place() + " user=app"])
-        wait_for("the load", lambda: shop.sql("SELECT eur > 9 FROM price WHERE id = 1") == "t")
+        load = start_load(sandbox, shop)
         published = "SELECT pattern, table_name, key, tag, columns, backfills FROM changeagent.published ORDER BY 1"
         before = shop.sql(published)
         wait_for("the upgrade", lambda: shop.try_sql(schema_of(RELAY)).returncode == 0)
         check(shop.sql(published) == before and app.sql(insert + "SELECT lastval()") == "101", "")
         execute(earlier, "--postgres", shop.relay_place(), "--endpoints", endpoints_of([node]), "--compare", "price",
                 code=0)
-        check(load.poll() is None, "a write has failed")
-        load.kill()
-        load.wait()
+        stop_load(shop, load)
         check_prices(shop, node)
 
         catalog = "SELECT xmin, proconfig FROM pg_proc WHERE pronamespace = 'changeagent'::regnamespace ORDER BY oid"
         before = shop.sql(catalog)
         done = execute(PROGRAMS + "psql", "-X", shop.place(), input=schema_of(earlier))
-        check("cannot drop columns from view" in done.stderr and shop.sql(catalog) == before, done.stderr[:500])
+        if release == VERSION_1_3:
+            check("cannot drop columns from view" in done.stderr and shop.sql(catalog) == before, done.stderr[:500])
+        else:
+            check(done.stderr == "" and app.sql(insert + "SELECT lastval()") == "102", done.stderr[:500])
         relay.kill()
         shop.sql("SET ROLE %s;" % installer + schema_of(RELAY))
         start_relay(RELAY, "last")
@@ -191,3 +214,21 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, release, 
         check(shop.answer() == "", shop.answer())
         shop.run([node], "--repair")
         check_prices(shop, node, columns="id, tenant, amount")
+
+
+@each_release(VERSION_1_4)
+@has_long_form
+def test_the_first_attempt_upgrades_a_database_that_takes_200_writes_a_second(sandbox, release):
+    """Each round has a new database with the earlier schema and relay. In every second one, comparisons run too."""
+    node, earlier = wait_level(one_node(sandbox)), relay_of(release)
+    for number in range(sandbox.times(2, 20)):
+        with Shop("synchronous_commit=off", schema=earlier) as shop:
+            shop.own(TABLE % 50 + PUBLISH.replace("shop/", "shop%d/" % number) + "GRANT ALL ON price TO app")
+            relay = Relay(sandbox, shop, [node], "relay%d" % number, place=shop.relay_place(),
+                          argv=[earlier, *["--compare-every", "1s"] * (number % 2)])
+            shop.wait_backfilled()
+            load = start_load(sandbox, shop)
+            shop.own(schema_of(RELAY))
+            stop_load(shop, load)
+            shop.run([node], "--compare")
+            relay.kill()
