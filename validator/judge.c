@@ -34,14 +34,44 @@ static uint64_t find_concerned(const struct judge *judge, struct span record)
     return concerned;
 }
 
+/* ---- writers --------------------------------------------------------------------------------- */
+
+static void forget_writer(struct judge *judge, struct judge_writer *writer)
+{
+    hash_table_remove(&judge->writers, &writer->link);
+    bytes_free(writer);
+}
+
+/* Returns the writer of a record, and adds it if it is new. */
+static struct judge_writer *writer_of(struct judge *judge, struct span record)
+{
+    uint8_t id[16] = {0};
+    if (record.size >= ENTRY_HEADER_SIZE)
+        memcpy(id, entry_writer_of(record), sizeof id);
+    struct judge_writer *writer = hash_table_find(&judge->writers, SPAN(id, sizeof id));
+    if (writer != NULL)
+        return writer;
+    struct judge_writer *idle = hash_table_oldest(&judge->writers);
+    while (idle != NULL && idle->waiting + idle->calls > 0)
+        idle = hash_table_newer(&idle->link);
+    if (idle != NULL && judge->writers.count >= JUDGE_WRITERS_KEPT)
+        forget_writer(judge, idle);
+    writer = bytes_zeroed(1, sizeof *writer);
+    memcpy(writer->id, id, sizeof id);
+    hash_table_add(&judge->writers, &writer->link, SPAN(writer->id, sizeof id), writer);
+    return writer;
+}
+
 /* ---- room ------------------------------------------------------------------------------------ */
 
-static bool has_room(const struct judge *judge, uint64_t concerned)
+static bool has_room(const struct judge *judge, const struct judge_writer *writer,
+                     uint64_t concerned)
 {
     for (uint32_t i = 0; i < judge->table.count; i++) {
         const struct judge_validator *state = &judge->states[i];
-        if ((concerned & bit(i)) != 0 && (state->waiting + judge->count >= JUDGE_CHECKS_MAX ||
-                                          state->waiting_bytes + judge->bytes >= JUDGE_BYTES_MAX))
+        if ((concerned & bit(i)) != 0 &&
+            ((state->waiting + writer->waiting) / 2 + judge->count >= JUDGE_CHECKS_MAX ||
+             (state->waiting_bytes + writer->waiting_bytes) / 2 + judge->bytes >= JUDGE_BYTES_MAX))
             return false;
     }
     return judge->count < JUDGE_CHECKS_MAX;
@@ -62,6 +92,8 @@ static void count_for(struct judge *judge, struct judge_check *check, uint64_t v
 static void release(struct judge *judge, struct judge_check *check)
 {
     count_for(judge, check, 0);
+    check->writer->waiting--;
+    check->writer->waiting_bytes -= check->record.size;
     judge->bytes -= check->record.size;
     bytes_close(&check->record);
 }
@@ -71,6 +103,8 @@ static void release(struct judge *judge, struct judge_check *check)
 void judge_close(struct judge *judge)
 {
     judge_forget_all(judge);
+    while (judge->writers.count > 0)
+        forget_writer(judge, hash_table_oldest(&judge->writers));
     bytes_free(judge->checks);
     *judge = (struct judge){0};
 }
@@ -101,6 +135,9 @@ enum err judge_set_table(struct judge *judge, struct span saved, uint64_t applie
     keep_states(judge, &old, states);
     for (uint64_t i = 0; i < judge->table.count; i++)
         judge->states[i].calls = 0; /* replies to requests in flight will be ignored */
+    for (struct judge_writer *writer = hash_table_oldest(&judge->writers); writer != NULL;
+         writer = hash_table_newer(&writer->link))
+        memset(writer->shares, 0, sizeof writer->shares);
     judge->version++;
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);
@@ -130,10 +167,9 @@ static struct judge_check *find(struct judge *judge, uint64_t ticket)
 static bool are_copies(const struct judge_check *a, const struct judge_check *b)
 {
     struct entry first, second;
-    return memcmp(a->txid, b->txid, sizeof a->txid) == 0 &&
+    return a->writer == b->writer && memcmp(a->txid, b->txid, sizeof a->txid) == 0 &&
            entry_decode(bytes_span(&a->record), &first) == ERR_NONE &&
            entry_decode(bytes_span(&b->record), &second) == ERR_NONE &&
-           memcmp(first.writer, second.writer, sizeof first.writer) == 0 &&
            span_equal(first.body, second.body);
 }
 
@@ -171,7 +207,8 @@ static void begin_waiting(struct judge *judge)
 bool judge_add(struct judge *judge, uint64_t ticket, uint64_t index, struct span record)
 {
     uint64_t concerned = find_concerned(judge, record);
-    if (!has_room(judge, concerned))
+    struct judge_writer *writer = writer_of(judge, record);
+    if (!has_room(judge, writer, concerned))
         return false;
     if (judge->checks == NULL)
         judge->checks = bytes_zeroed(JUDGE_CHECKS_MAX, sizeof *judge->checks);
@@ -180,8 +217,10 @@ bool judge_add(struct judge *judge, uint64_t ticket, uint64_t index, struct span
         judge->first = 0;
     }
     struct judge_check *check = check_at(judge, judge->count++);
-    *check = (struct judge_check){.ticket = ticket, .index = index};
+    *check = (struct judge_check){.ticket = ticket, .index = index, .writer = writer};
     bytes_append_span(&check->record, record);
+    writer->waiting++;
+    writer->waiting_bytes += record.size;
     judge->bytes += record.size;
     count_for(judge, check, concerned);
     if (record.size >= ENTRY_HEADER_SIZE)
@@ -211,45 +250,85 @@ static void fail(const struct judge *judge, struct judge_check *check, uint32_t 
              (int)name.size, (const char *)name.data, judge->states[validator].reason);
 }
 
+/* Returns true if the validator is down for the writer of `share`. Where that lets puts pass
+ * without validation, the writer's own failures are not enough: the validator must reply to nobody.
+ */
+static bool is_down_for(const struct judge *judge, const struct judge_share *share,
+                        uint32_t validator)
+{
+    const struct judge_validator *state = &judge->states[validator];
+    bool accepts = judge->table.at[validator].on_failure == VALIDATOR_FAILURE_ACCEPTS;
+    return state->failures >= JUDGE_FAILURES_DOWN_FOR_ALL ||
+           (share->failures >= JUDGE_FAILURES_DOWN && (!accepts || judge_is_down(state)));
+}
+
+/* Returns true if a probe may be sent now. The probes of writers whose puts keep failing leave half
+ * of the requests to the others. */
+static bool take_probe(struct judge_validator *state, const struct judge_share *share,
+                       uint64_t now_ms)
+{
+    bool keeps_failing = share->failures >= JUDGE_FAILURES_DOWN;
+    if (now_ms < share->probe_ms || state->calls >= JUDGE_CALLS_MAX / (keeps_failing ? 2 : 1) ||
+        (state->failures >= JUDGE_FAILURES_DOWN_FOR_ALL && now_ms < state->probe_ms[keeps_failing]))
+        return false;
+    state->probe_ms[keeps_failing] = now_ms + JUDGE_PROBE_GAP_MS;
+    return true;
+}
+
 /* Decides whether to ask `validator` about the put now. Returns true, and fills `call`, if a
- * request must be sent. If the validator is down, the put does not wait for it, and a failure is
- * recorded immediately. A request is still sent every JUDGE_PROBE_MS, to detect when the validator
- * recovers. */
-static bool ask(struct judge *judge, struct judge_check *check, uint32_t validator, uint64_t now_ms,
-                struct judge_call *call)
+ * request must be sent. If the validator is down for the writer, the put does not wait for it, and
+ * a failure is recorded immediately. A probe is still sent at times, to detect a recovery.
+ *
+ * A writer is entitled to a request while it has fewer in flight than remain free. With
+ * `may_exceed`, a writer whose last request has not failed can take any that is free. */
+static bool ask(struct judge *judge, struct judge_check *check, uint32_t validator, bool may_exceed,
+                uint64_t now_ms, struct judge_call *call)
 {
     struct judge_validator *state = &judge->states[validator];
-    bool is_down = judge_is_down(state);
-    if (!is_down && state->calls == JUDGE_CALLS_MAX)
+    struct judge_share *share = &check->writer->shares[validator];
+    if (!judge_is_down(state) && now_ms >= share->probe_ms + JUDGE_FORGET_MS)
+        share->failures = 0;
+    bool is_down = is_down_for(judge, share, validator);
+    uint32_t own_calls = may_exceed && share->failures == 0 ? 0 : share->calls;
+    if (!is_down && state->calls + own_calls >= JUDGE_CALLS_MAX)
         return false;
     check->unasked &= ~bit(validator);
     if (is_down)
         fail(judge, check, validator);
     else
         check->pending |= bit(validator);
-    if (is_down && now_ms < state->probe_ms)
+    if (is_down && !take_probe(state, share, now_ms))
         return false;
-    state->probe_ms = now_ms + JUDGE_PROBE_MS;
+    share->probe_ms = now_ms + JUDGE_PROBE_MS;
+    share->calls++;
+    check->writer->calls++;
     state->calls++;
     state->asked++;
     *call = (struct judge_call){.ticket = check->ticket,
                                 .version = judge->version,
+                                .writer = check->writer,
                                 .validator = validator,
                                 .is_probe = is_down,
                                 .record = bytes_span(&check->record)};
     return true;
 }
 
-bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *call)
+static bool find_call(struct judge *judge, bool may_exceed, uint64_t now_ms,
+                      struct judge_call *call)
 {
-    begin_waiting(judge);
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);
         for (uint32_t j = 0; check->judged && j < VALIDATORS_MAX && check->unasked >> j != 0; j++)
-            if ((check->unasked & bit(j)) != 0 && ask(judge, check, j, now_ms, call))
+            if ((check->unasked & bit(j)) != 0 && ask(judge, check, j, may_exceed, now_ms, call))
                 return true;
     }
     return false;
+}
+
+bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *call)
+{
+    begin_waiting(judge);
+    return find_call(judge, false, now_ms, call) || find_call(judge, true, now_ms, call);
 }
 
 /* Masks the put's private values in the validator's reason for a rejection, because the reason ends
@@ -308,18 +387,26 @@ static void refuse(const struct judge *judge, struct judge_check *check, uint32_
 void judge_on_reply(struct judge *judge, const struct judge_call *call, enum judge_reply reply,
                     struct span detail, uint64_t now_ms)
 {
+    call->writer->calls--;
     if (call->version != judge->version)
         return;
+    struct judge_share *share = &call->writer->shares[call->validator];
     struct judge_validator *state = &judge->states[call->validator];
     struct judge_check *check = find(judge, call->ticket);
     state->calls--;
-    state->failures = reply == REPLY_FAILED ? state->failures + 1 : 0;
+    share->calls--;
+    if (reply != REPLY_FAILED) {
+        state->failures = share->failures = 0;
+    } else if (share->failures < JUDGE_FAILURES_DOWN) {
+        state->failures++;
+        share->failures++;
+    }
     state->failure = reply == REPLY_FAILED
                          ? (uint32_t)max_u64(call->failure, VALIDATOR_FAILURE_OTHER)
                          : VALIDATOR_FAILURE_NONE;
     state->failed += reply == REPLY_FAILED;
     state->rejected += reply == REPLY_REFUSES;
-    state->probe_ms = now_ms + JUDGE_PROBE_MS;
+    share->probe_ms = now_ms + JUDGE_PROBE_MS;
     if (reply == REPLY_FAILED)
         snprintf(state->reason, sizeof state->reason, "%.*s", (int)detail.size,
                  (const char *)detail.data);
@@ -365,14 +452,15 @@ static uint32_t find_copy(const struct judge *judge, uint32_t place)
 
 bool judge_next_verdict(struct judge *judge, struct judge_verdict *verdict)
 {
-    /* The validators of earlier puts that are still waiting, as a bit mask. A later put that shares
-     * one of these validators must wait too, so that verdicts stay in order. */
-    uint64_t held = 0;
+    /* `held` has the validators of a writer's earlier puts that are still waiting. Its later puts
+     * that share one of these validators must wait too, so that verdicts stay in order. */
+    for (uint32_t i = 0; i < judge->count; i++)
+        check_at(judge, i)->writer->held = 0;
     begin_waiting(judge);
     for (uint32_t i = 0; i < judge->count; i++) {
         struct judge_check *check = check_at(judge, i);
-        if (!is_decided(check) || (check->concerned & held) != 0) {
-            held |= check->judged ? check->concerned : UINT64_MAX;
+        if (!is_decided(check) || (check->concerned & check->writer->held) != 0) {
+            check->writer->held |= check->judged ? check->concerned : UINT64_MAX;
             continue;
         }
         uint32_t leaving = find_copy(judge, i);

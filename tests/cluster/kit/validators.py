@@ -108,3 +108,32 @@ def validate(node, writer, tag, url, **fields):
     """Sets a validator for the tag, and waits until the process that asks validators has started."""
     set_validator(node, tag, url=url, tag=tag, **{"timeout_ms": 3000, **fields})
     wait_for("the validator process", lambda: writer.ask(keyed("ready"))["verb"] == "put_done")
+
+
+class FragileValidator(http.server.ThreadingHTTPServer):
+    """Accepts a put, unless the request is above `bytes_max` or contains the word in `trigger`. It then fails in the
+    way that `fault` names: with that HTTP status, "hang" or "close"."""
+    request_queue_size = 256
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            server, body = self.server, self.rfile.read(int(self.headers["Content-Length"]))
+            fails = len(body) > server.bytes_max or server.trigger in body
+            server.failed += fails
+            if fails and server.fault == "hang":
+                self.rfile.read(1)  # until the leader gives up
+            elif not fails or server.fault != "close":
+                self.send_response(server.fault if fails else 204)
+                self.end_headers()
+
+        def log_message(self, *_unused):
+            pass
+
+    def __init__(self, fault, bytes_max=1 << 30):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.fault, self.bytes_max, self.trigger, self.failed = fault, bytes_max, b"malformed", 0
+        self.url = "http://127.0.0.1:%d/" % self.server_port
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *_unused):
+        """Closed connections are expected."""

@@ -6,7 +6,7 @@
 
 static struct judge judge;
 static struct validators table;
-static struct judge_call calls[8];
+static struct judge_call calls[JUDGE_CALLS_MAX + 1];
 static struct judge_verdict verdict;
 
 static void add(const char *name, const char *tag, uint64_t on_failure)
@@ -24,20 +24,21 @@ static void add(const char *name, const char *tag, uint64_t on_failure)
           ERR_NONE);
 }
 
-static bool try_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t writer)
+static bool try_copy(uint64_t ticket, const char *tag, uint64_t txid, uint64_t writer)
 {
     SCOPED(bytes) body = {0}, record = {0};
     const struct change change = {.tags = {.at = {SPAN_TEXT(tag)}, .count = 1}};
-    struct entry entry = {.kind = ENTRY_DATA, .writer = {writer}};
+    struct entry entry = {.kind = ENTRY_DATA};
     change_body_begin(&body, 1);
     change_body_add(&body, &change);
     save_u64(entry.txid, txid);
+    save_u64(entry.writer, writer);
     entry.body = bytes_span(&body);
     entry_encode(&entry, &record);
     return judge_add(&judge, ticket, judge.applied, bytes_span(&record));
 }
 
-static void check_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t writer)
+static void check_copy(uint64_t ticket, const char *tag, uint64_t txid, uint64_t writer)
 {
     CHECK(try_copy(ticket, tag, txid, writer));
 }
@@ -131,8 +132,7 @@ TEST(copies_of_a_put_share_one_verdict)
     check_copy(3, "x", 1, 0);
     check_copy(4, "x", 1, 0);
     CHECK(take_calls(0) == 0 && !judge_next_verdict(&judge, &verdict));
-    judge_on_reply(&judge, &(struct judge_call){.ticket = 1, .version = judge.version},
-                   REPLY_REFUSES, SPAN_TEXT("no"), 0);
+    reply(0, REPLY_REFUSES, "no");
     uint64_t tickets = 0;
     for (int i = 0; i < 3; i++) {
         CHECK(judge_next_verdict(&judge, &verdict) && verdict.err == ERR_REJECTED);
@@ -252,6 +252,130 @@ TEST(a_slow_validator_leaves_room_for_the_others)
     CHECK(judge.states[0].waiting == 1 && judge.states[1].waiting == JUDGE_CHECKS_MAX / 2 - 1);
     judge_forget_all(&judge);
     CHECK(judge.bytes == 0 && judge.states[1].waiting_bytes == 0);
+}
+
+/* ---- several writers ------------------------------------------------------------------------- */
+
+enum { GOOD = 1000000, BAD = 1 };
+
+static void queue_puts(uint64_t writer, uint32_t count)
+{
+    static uint64_t ticket;
+    for (uint32_t i = 0; i < count; i++, ticket++)
+        check_copy(ticket + 1, "x", ticket, writer);
+}
+
+/* Sends one put, and answers its request, if there is one. Returns true if the put has waited. */
+static bool is_asked(uint64_t writer, enum judge_reply answer, uint64_t now_ms)
+{
+    queue_puts(writer, 1);
+    bool has_call = take_calls(now_ms) == 1;
+    if (has_call)
+        judge_on_reply(&judge, &calls[0], answer, SPAN_TEXT(""), now_ms);
+    CHECK(judge_next_verdict(&judge, &verdict));
+    return has_call && !calls[0].is_probe;
+}
+
+static void bring_down(uint64_t writer)
+{
+    for (uint32_t i = 0; i < JUDGE_FAILURES_DOWN; i++)
+        CHECK(is_asked(writer, REPLY_FAILED, 0));
+}
+
+TEST(the_failures_of_one_writer_bring_a_validator_down_only_for_it)
+{
+    add("a", "", 0);
+    bring_down(BAD);
+    CHECK(judge_is_down(&judge.states[0]));
+    CHECK(is_asked(GOOD, REPLY_ACCEPTS, 0) && verdict.err == ERR_NONE);
+    for (uint64_t probe = 1; probe <= 100; probe++) {
+        CHECK(!is_asked(BAD, REPLY_FAILED, probe * JUDGE_PROBE_MS) && verdict.err == ERR_VALIDATOR);
+        CHECK(!is_asked(BAD, REPLY_FAILED, probe * JUDGE_PROBE_MS));
+    }
+    CHECK_NUMBER(judge.states[0].failed, JUDGE_FAILURES_DOWN + 100);
+    CHECK(!judge_is_down(&judge.states[0]));
+    CHECK(is_asked(BAD, REPLY_ACCEPTS, 101 * JUDGE_PROBE_MS + JUDGE_FORGET_MS));
+}
+
+TEST(a_writer_cannot_skip_a_validator_that_replies_to_others)
+{
+    add("a", "", VALIDATOR_FAILURE_ACCEPTS);
+    for (uint32_t i = 0; i < 100; i++)
+        CHECK(is_asked(BAD, REPLY_FAILED, 0) && is_asked(GOOD, REPLY_ACCEPTS, 0));
+    CHECK(is_asked(BAD, REPLY_REFUSES, 0) && verdict.err == ERR_REJECTED);
+}
+
+TEST(after_four_writers_have_failed_not_even_a_first_put_waits)
+{
+    add("a", "", 0);
+    for (uint64_t writer = BAD; writer < BAD + 4; writer++)
+        bring_down(writer);
+    for (uint64_t now_ms = 0; now_ms < 2000; now_ms++)
+        CHECK(!is_asked(GOOD + now_ms, REPLY_FAILED, now_ms) && verdict.err == ERR_VALIDATOR);
+    CHECK(judge.states[0].asked == JUDGE_FAILURES_DOWN_FOR_ALL + 2000 / JUDGE_PROBE_GAP_MS);
+    CHECK(!is_asked(BAD, REPLY_FAILED, 2000)); /* its probe does not delay the next one */
+    CHECK(!is_asked(GOOD, REPLY_ACCEPTS, 2000) && is_asked(GOOD, REPLY_ACCEPTS, 2000));
+}
+
+TEST(a_validator_that_fails_once_for_each_of_many_writers_is_down_for_all)
+{
+    add("a", "", 0);
+    for (uint64_t writer = 0; writer < 2000; writer++)
+        CHECK(is_asked(writer, REPLY_FAILED, 0) == (writer < JUDGE_FAILURES_DOWN_FOR_ALL));
+}
+
+TEST(a_writer_with_slow_puts_holds_neither_the_requests_nor_the_verdicts_of_another)
+{
+    add("a", "", 0);
+    queue_puts(BAD, 200);
+    CHECK_NUMBER(take_calls(0), JUDGE_CALLS_MAX);
+    queue_puts(GOOD, 1);
+    reply(1, REPLY_ACCEPTS, "");
+    CHECK(take_calls(0) == 1 && calls[0].writer != calls[1].writer);
+    reply(0, REPLY_ACCEPTS, "");
+    CHECK(judge_next_verdict(&judge, &verdict) && verdict.ticket == calls[0].ticket);
+    CHECK(!judge_next_verdict(&judge, &verdict));
+}
+
+TEST(a_writer_whose_last_request_failed_gets_half_of_the_requests)
+{
+    add("a", "", 0);
+    CHECK(is_asked(BAD, REPLY_FAILED, 0));
+    queue_puts(BAD, 200);
+    CHECK_NUMBER(2 * take_calls(0), JUDGE_CALLS_MAX);
+}
+
+TEST(the_hanging_probes_of_many_writers_leave_half_of_the_requests)
+{
+    add("a", "", 0);
+    for (uint64_t writer = BAD; writer < BAD + 100; writer++) {
+        bring_down(writer);
+        CHECK(is_asked(GOOD, REPLY_ACCEPTS, 0));
+    }
+    for (uint64_t writer = BAD; writer < BAD + 100; writer++)
+        queue_puts(writer, 1);
+    CHECK_NUMBER(2 * take_calls(JUDGE_PROBE_MS), JUDGE_CALLS_MAX);
+}
+
+TEST(a_writer_leaves_room_for_others_at_its_validator)
+{
+    add("a", "", 0);
+    queue_puts(BAD, JUDGE_CHECKS_MAX / 2);
+    CHECK(!try_copy(0, "x", 0, BAD));
+    queue_puts(GOOD, 1000);
+}
+
+TEST(only_idle_writers_are_forgotten)
+{
+    add("a", "", 0);
+    queue_puts(BAD, 1);
+    CHECK(take_calls(0) == 1);
+    const struct judge_call late = calls[0];
+    judge_forget_all(&judge);
+    for (uint64_t writer = GOOD; writer < GOOD + 2 * JUDGE_WRITERS_KEPT; writer++)
+        CHECK(is_asked(writer, REPLY_ACCEPTS, 0));
+    CHECK_NUMBER(judge.writers.count, JUDGE_WRITERS_KEPT);
+    CHECK(hash_table_oldest(&judge.writers) == late.writer);
 }
 
 TEST_MAIN_FIXTURE(NULL, tear_down)
