@@ -82,42 +82,42 @@ static enum put_outcome settle(struct ca *ca, struct noted_put *put,
     return changes->count > 0 ? search_log(ca, put, &changes->at[0], error) : PUT_REFUSED;
 }
 
-/* Other rows would wait with a repair, so it waits neither for a quota nor for a validator that is
- * down. */
-static enum put_outcome send_repair(struct ca *ca, struct noted_put *put,
-                                    const struct outbox_changes *changes, struct ca_error *error)
+/* Returns true if the put is given up as soon as `reason` holds it up. Other rows would wait with a
+ * repair. A validator that fails on several transactions may be able to take fewer. */
+static bool is_impatient(const struct noted_put *put, const struct outbox_changes *changes,
+                         const struct ca_error *reason)
 {
-    struct ca_result result;
-    uint64_t number;
-    bool is_cancelled = false;
-    if (ca_put_begin(ca, &put->write, changes->at, changes->count, NULL, &number) != CA_OK) {
-        *error = *ca_last_error(ca);
-        return settle(ca, put, changes, error);
-    }
-    while (ca_next(ca, &result) != CA_OK) {
-        is_cancelled = put_is_held_up(ca, number, error) && ca_cancel(ca, number) == CA_OK;
-        if (!is_cancelled)
-            ca_poll(ca, 10);
-    }
-    if (result.error.code == CA_OK)
-        return arrive(put, result.cursor);
-    if (!is_cancelled)
-        *error = result.error;
-    return settle(ca, put, changes, error);
+    return changes->is_repair || (put->batch.transactions > 1 && put_is_validator_failure(reason));
 }
 
 enum put_outcome put_send(struct ca *ca, struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error)
 {
+    struct ca_result result;
+    uint64_t number;
+    bool is_held_up = false, is_cancelled = false;
     if (changes->count == 0) { /* all rows of the put were deleted from the outbox */
         *error = (struct ca_error){.code = CA_REFUSED, .name = "E_ABORTED"};
         return settle(ca, put, changes, error);
     }
-    if (changes->is_repair)
-        return send_repair(ca, put, changes, error);
-    struct ca_result result;
-    if (ca_put_named(ca, &put->write, changes->at, changes->count, &result) == CA_OK)
+    if (ca_put_begin(ca, &put->write, changes->at, changes->count, NULL, &number) != CA_OK) {
+        *error = *ca_last_error(ca);
+        return is_passing(error) && !changes->is_repair ? PUT_OPEN
+                                                        : settle(ca, put, changes, error);
+    }
+    while (ca_next(ca, &result) != CA_OK) {
+        is_held_up = put_is_held_up(ca, number, error);
+        is_cancelled =
+            is_held_up && is_impatient(put, changes, error) && ca_cancel(ca, number) == CA_OK;
+        if (!is_cancelled)
+            ca_poll(ca, 10);
+    }
+    if (result.error.code == CA_OK)
         return arrive(put, result.cursor);
-    *error = *ca_last_error(ca);
-    return is_passing(error) ? PUT_OPEN : settle(ca, put, changes, error);
+    /* After a timeout, the validator's failure says more than the timeout does. */
+    bool has_reason = is_cancelled ||
+                      (is_held_up && is_passing(&result.error) && put_is_validator_failure(error));
+    if (!has_reason)
+        *error = result.error;
+    return is_passing(error) && !changes->is_repair ? PUT_OPEN : settle(ca, put, changes, error);
 }

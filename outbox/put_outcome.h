@@ -5,6 +5,8 @@
 
 #include "outbox/outbox_changes.h"
 
+#include <string.h>
+
 enum put_outcome {
     PUT_ARRIVED,
     PUT_REFUSED,  /* the put is not in the log, and never will be under this write id */
@@ -17,5 +19,10 @@ enum put_outcome {
  * PUT_ARRIVED, it sets put->cursor. For any other outcome, `error` holds the reason. */
 enum put_outcome put_send(struct ca *ca, struct noted_put *put,
                           const struct outbox_changes *changes, struct ca_error *error);
+
+static inline bool put_is_validator_failure(const struct ca_error *error)
+{
+    return strcmp(error->name, "E_VALIDATOR") == 0;
+}
 
 #endif

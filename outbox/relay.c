@@ -27,8 +27,8 @@ struct relay {
     struct ca *ca;
     struct noted_put put; /* the most recent put; empty if there were no rows */
     struct outbox_changes changes;
-    /* For the next put. It is halved when the log rejects several transactions together, until the
-     * cause is alone, and doubled when a put arrives. */
+    /* For the next put. It is halved when the log rejects several transactions together or a
+     * validator fails on them, until the cause is alone. It is doubled when a put arrives. */
     uint32_t transactions_max;
     char waits_for[64]; /* the event that note_wait logged last */
     uint64_t stuck_id;  /* the first row of the transaction that the log rejects, or 0 */
@@ -64,19 +64,26 @@ static void report_stuck(struct relay *relay, const struct ca_error *error)
 {
     const struct batch *batch = &relay->put.batch;
     const char *key = relay->changes.count > 0 ? relay->changes.at[0].key : NULL;
+    const char *advice = put_is_validator_failure(error)
+                             ? "start the validator if it is down; if it fails only on this "
+                               "transaction, raise its limit on the size of a request or its "
+                               "timeout, or correct the rows with this xid in changeagent.outbox"
+                             : "the log rejects a row with this xid in changeagent.outbox, not "
+                               "necessarily the first; correct or delete that row, or change "
+                               "what rejects it; the relay retries every 5 s";
     if (relay->stuck_id != batch->ids[0])
         log_error("outbox_stuck", kv_u64("id", batch->ids[0]),
                   kv_u64("last_id", batch->ids[batch->count - 1]),
                   kv_u64("xid", relay->put.xids[0]), kv_text("key", key != NULL ? key : ""),
                   kv_text("error", error->name), kv_text("detail", error->detail),
-                  kv_text("advice",
-                          "the log rejects a row with this xid in changeagent.outbox, not "
-                          "necessarily the first; correct or delete that row, or change "
-                          "what rejects it; the relay retries every 5 s"));
+                  kv_text("advice", advice));
     relay->stuck_id = batch->ids[0];
-    review_set_stuck(&relay->review, relay->put.xids[0], error->name);
+    /* The reason for a rejection may quote a row, but the reason for a failure cannot. */
+    review_set_stuck(&relay->review, relay->put.xids[0], error->name,
+                     put_is_validator_failure(error) ? error->detail : NULL);
     review_report(&relay->review, &relay->database, relay->ca);
-    pause_ms(STUCK_MS);
+    if (!put_is_validator_failure(error)) /* otherwise the put has already waited for PUT_MS */
+        pause_ms(STUCK_MS);
 }
 
 static void on_refused(struct relay *relay, const struct ca_error *error)
@@ -94,7 +101,7 @@ static void on_refused(struct relay *relay, const struct ca_error *error)
 static void end_stuck(struct relay *relay)
 {
     relay->stuck_id = 0;
-    review_set_stuck(&relay->review, 0, "");
+    review_set_stuck(&relay->review, 0, "", NULL);
 }
 
 /* The rows of the put have arrived, or were parked. */
@@ -150,8 +157,8 @@ static enum err send_noted(struct relay *relay)
     uint64_t resend_ms = FIRST_RESEND_MS;
     while ((outcome = put_send(relay->ca, &relay->put, &relay->changes, &error)) == PUT_OPEN) {
         note_wait(relay, "log_waits", error.detail);
-        /* The cluster may be up, and wait for a validator that is down. */
-        review_set_stuck(&relay->review, relay->put.xids[0], error.name);
+        /* The cluster may be up, and hold the put back, for example because of a quota. */
+        review_set_stuck(&relay->review, relay->put.xids[0], error.name, NULL);
         review_report(&relay->review, &relay->database, relay->ca);
         pause_randomly(resend_ms);
         resend_ms = min_u64(2 * resend_ms, RETRY_MS);

@@ -61,7 +61,7 @@ static bool describe(const struct review *review, const struct database *databas
                      char text[CONSUMER_FAILURE_MAX + 1])
 {
     const struct ledger *ledger = &database->ledger;
-    char stuck[96] = "", lost[64] = "", parked[40] = "";
+    char stuck[176] = "", lost[64] = "", parked[40] = "";
     if (review->stuck_xid != 0)
         snprintf(stuck, sizeof stuck, "stuck at the transaction %" PRIu64 " with %s; ",
                  review->stuck_xid, review->stuck_error);
@@ -77,7 +77,7 @@ static bool describe(const struct review *review, const struct database *databas
                  ledger->shared_id);
     if (ledger->parked > 0)
         snprintf(parked, sizeof parked, "parked rows: %" PRIu64 "; ", ledger->parked);
-    char all[2 * CONSUMER_FAILURE_MAX + 8];
+    char all[3 * CONSUMER_FAILURE_MAX];
     bool has_tables = review->tables[0] != '\0' && review->failures < FAILURES_TO_REPORT;
     int size = snprintf(all, sizeof all, "%s%s%s%s", stuck, lost, parked,
                         has_tables ? review->tables : "");
@@ -270,12 +270,13 @@ void review_note_step(struct review *review, const struct database *database, st
         review_report(review, database, ca);
 }
 
-void review_set_stuck(struct review *review, uint64_t xid, const char *error)
+void review_set_stuck(struct review *review, uint64_t xid, const char *error, const char *detail)
 {
     if (xid != review->stuck_xid)
         review->due_ms = 0;
     review->stuck_xid = xid;
-    snprintf(review->stuck_error, sizeof review->stuck_error, "%s", error);
+    snprintf(review->stuck_error, sizeof review->stuck_error, detail != NULL ? "%s (%s)" : "%s",
+             error, detail);
 }
 
 void review_set_tables(struct review *review, const char *text)

@@ -13,10 +13,10 @@
 /* Zeroed is due. */
 struct review {
     uint64_t due_ms;
-    /* The transaction that the cluster rejects, or 0, and the name of the error. A validator's
-     * reason can quote data, so it is not reported. */
+    /* The transaction that the cluster rejects, or 0, and the name of the error. The reason for
+     * a validator's rejection can quote data, so it is not reported. */
     uint64_t stuck_xid;
-    char stuck_error[40];
+    char stuck_error[120];
 
     uint32_t failures; /* how often in a row the database has failed */
 
@@ -51,8 +51,9 @@ void review_report(struct review *review, const struct database *database, struc
 void review_note_step(struct review *review, const struct database *database, struct ca *ca,
                       enum err err);
 
-/* Sets the stuck transaction, or clears it with 0. */
-void review_set_stuck(struct review *review, uint64_t xid, const char *error);
+/* Sets the stuck transaction, or clears it with 0. `detail` may be NULL, and must not contain
+ * row data. */
+void review_set_stuck(struct review *review, uint64_t xid, const char *error, const char *detail);
 
 void review_set_tables(struct review *review, const char *text);
 

@@ -34,7 +34,7 @@ bool put_is_held_up(struct ca *ca, uint64_t number, struct ca_error *reason)
     const struct client_request *put = requests_find(ca, number);
     if (put == NULL || (put->attempt.error != ERR_QUOTA && put->attempt.error != ERR_VALIDATOR))
         return false;
-    client_set_error(reason, CA_REFUSED, put->attempt.error, NULL);
+    client_set_error(reason, CA_REFUSED, put->attempt.error, put->result.error.detail);
     return true;
 }
 
