@@ -49,8 +49,14 @@ enum err sqlite_file_open(struct sqlite_file *database, const char *path, const 
 
 void sqlite_file_close(struct sqlite_file *database)
 {
-    sqlite3_stmt *statement;
-    while (database->db != NULL && (statement = sqlite3_next_stmt(database->db, NULL)) != NULL)
+    sqlite3_stmt *statement = NULL;
+    if (database->db == NULL)
+        return;
+    /* An unfinished query of a virtual table, such as pragma_user_version, owns further statements.
+     * A reset finalizes those, which would otherwise be finalized twice. */
+    while ((statement = sqlite3_next_stmt(database->db, statement)) != NULL)
+        sqlite3_reset(statement);
+    while ((statement = sqlite3_next_stmt(database->db, NULL)) != NULL)
         sqlite3_finalize(statement);
     sqlite3_close(database->db);
     database->db = NULL;

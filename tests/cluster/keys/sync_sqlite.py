@@ -64,6 +64,15 @@ def test_sync_writes_the_tables_of_a_checkpoint(sandbox):
     check(query(target.path, "SELECT name FROM sqlite_master") == [("mine",)], "a foreign database was changed")
 
 
+def test_sync_names_the_cause_if_the_file_is_not_as_it_has_left_it(sandbox):
+    _, node, _ = node_and_model(sandbox)
+    target = Target(sandbox, node, "flags.db", sqlite=True)
+    target.once()
+    for edit, cause in ("PRAGMA user_version = 7", "user_version 7"), ("DELETE FROM about", "not created by sync"):
+        query(target.path, edit)
+        check(cause in target.once(code=1), "the error after %r" % edit)
+
+
 def test_sync_serves_readers_without_write_permission_and_waits_for_a_slow_one(sandbox):
     _, node, model = node_and_model(sandbox)
     put_files(model, node, {"a": b"1"})
