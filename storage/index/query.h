@@ -51,8 +51,9 @@ void query_read(struct segment_set *segments, const struct query_callbacks *call
                 struct message_page *page);
 
 /* Finds how far a reader with the position and filter of `read` gets without a change. Sets *id to
- * the id before its next match, or to the head. Returns ERR_BUSY if the time ran out, or the errors
- * of a page; *id is then an earlier id that the reader also reaches. */
+ * the id before its next match, or to the head. The search begins at *id, which is the position or
+ * the result of an earlier call. Returns ERR_BUSY if the time ran out, or the errors of a page; *id
+ * is then an earlier id that the reader also reaches. */
 MUST_USE enum err query_skip(struct segment_set *segments, const struct query_callbacks *calls,
                              const struct message_read *read, struct query_buffers *buffers,
                              uint64_t *id);

@@ -250,3 +250,22 @@ enum err prefix_bounds_newest(struct prefix_bounds *bounds, struct span prefix,
         TRY(step_to_newest(service, prefix, except, search));
     }
 }
+
+enum err prefix_bounds_skip(struct prefix_bounds *bounds, const struct consumer_row *row,
+                            const struct message_read *read, uint64_t *id)
+{
+    struct read_service *service = bounds->service;
+    const struct query_callbacks callbacks = read_service_callbacks(service);
+    const uint64_t head[] = {UINT64_MAX - 1, row->name.size};
+    SCOPED(bytes) name = {0};
+    bytes_append(&name, head, sizeof head);
+    bytes_append_span(&name, row->name);
+    bytes_append_span(&name, row->follows);
+    /* No change above `search->id` and up to `search->bound` matches. */
+    struct prefix_search *search = search_of(bounds, bytes_span(&name), &(struct prefix_search){0});
+    if (read->since < search->id || read->since > search->bound)
+        *search = (struct prefix_search){.id = read->since, .bound = read->since};
+    TRY(query_skip(service->segments, &callbacks, read, &service->buffers, &search->bound));
+    *id = search->bound;
+    return ERR_NONE;
+}

@@ -1,5 +1,5 @@
 /* prefix_bounds.h - finds the newest change to any key under a prefix, among the changes up to a
- * given id.
+ * given id, and the next change for a follower of tags.
  *
  * A watcher is up to date with change N if its prefix has not changed between its position and N.
  * Many watchers share a prefix, and a rollout polls repeatedly, so the results are cached. The
@@ -9,6 +9,7 @@
 #ifndef STORAGE_READS_PREFIX_BOUNDS_H
 #define STORAGE_READS_PREFIX_BOUNDS_H
 
+#include "protocol/tables/consumer_set.h"
 #include "storage/reads/read_service.h"
 
 /* To initialize the struct, zero it and set `service`. */
@@ -48,5 +49,10 @@ struct prefix_newest {
 MUST_USE enum err prefix_bounds_newest(struct prefix_bounds *bounds, struct span prefix,
                                        const struct texts *except, uint64_t min_id,
                                        struct prefix_newest *out);
+
+/* Does query_skip() for the follower `row`, whose position and tags are in `read`, and continues
+ * where the previous call for that follower has ended. Sets *id only on success. */
+MUST_USE enum err prefix_bounds_skip(struct prefix_bounds *bounds, const struct consumer_row *row,
+                                     const struct message_read *read, uint64_t *id);
 
 #endif
