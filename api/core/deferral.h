@@ -25,7 +25,11 @@ struct deferral {
     uint64_t paused_until_ms; /* DEFERRAL_PAUSE_MS after the last call */
     uint64_t settled_ms;      /* DEFERRAL_SETTLE_MS after the call that began the pause */
     uint64_t next_call_ms, next_count_ms;
-    bool is_asked; /* a command has asked for positions since the last deferral_call() */
+    /* The log time after which nobody has deferred at this node. It also covers what the node
+     * cannot know: the time before its start, and the followers of former members. */
+    uint64_t until_ns;
+    uint64_t members_index; /* of the last list of members that this node has seen */
+    bool is_asked;          /* a command has asked for positions since the last deferral_call() */
 };
 
 bool deferral_is_allowed(const struct deferral *deferral, uint64_t now_ms);

@@ -60,6 +60,7 @@ void presence_requests_page(struct api *api, const struct frontend_route *route,
         .resume = page.resume,
         .listening_ms = api_now_ms(api) - api->presence.since_ms,
         .now = log_time_now(api),
+        .deferred_until = query.readable == NULL ? api->deferral.until_ns : 0,
     };
     reply_send(api, route, message->request, &reply);
     bytes_close(&page.rows);

@@ -47,6 +47,9 @@ void position_calls_tick(struct api *api)
         deferral->tenants = api_may_have_deferring_followers(api) ? count_tenants(api) : 0;
         deferral->next_count_ms = api_now_ms(api) + COUNT_MS;
     }
+    if (deferral->tenants > CONSUMER_DEFERRAL_COUNT || deferral->until_ns == 0 ||
+        !api->state.synced)
+        deferral->until_ns = log_time_now(api);
     if (!deferral->is_asked)
         return;
     random_fill(call.txid, TXID_SIZE);

@@ -68,6 +68,24 @@ static bool is_gone(const void *owner, const struct ca_consumer_info *info)
            (!was_in_trial || is_trial_promoted(search->ca, info, answer));
 }
 
+/* Returns true if a follower is counted although its last report is too old. */
+static bool has_allowance(const struct consumer_states *states)
+{
+    const struct ca_consumer_info *info;
+    struct rollout strict = {.seen_within_s = states->rollout.seen_within_s};
+    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
+        if (info->prefix == NULL && !rollout_add(&strict, ROLLOUT_HAS, info->acked, states->now_ns))
+            return true;
+    return false;
+}
+
+static uint64_t ask_when_deferred(struct ca *ca)
+{
+    SCOPED(presence_map) presence = {0};
+    presence_survey(&presence, ca, NULL, "-"); /* no watchers are needed */
+    return presence.deferred_ns;
+}
+
 void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const char *pattern,
                           uint64_t undone_ns)
 {
@@ -76,6 +94,8 @@ void gone_machines_ignore(struct consumer_states *states, struct ca *ca, const c
     struct search search = {.states = states, .ca = ca};
     search.written_ns = undone_ns != 0 ? undone_ns : find_written_ns(states, ca);
     machine_list_survey(&search.presence, states, ca, NULL, pattern);
+    if (has_allowance(states))
+        states->list.deferred_ns = ask_when_deferred(ca);
     if (consumer_list_read(&search.answers, ca, "*" RELEASE_CONSUMER_SUFFIX, 0) == CA_OK)
         consumer_states_ignore(states, ca, pattern, is_gone, &search);
     consumer_list_close(&search.answers);

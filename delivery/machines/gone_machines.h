@@ -1,5 +1,6 @@
-/* gone_machines.h - keeps a rollout from waiting for machines whose heartbeats have stopped.
- * Applies only when `--seen-within` is less than two hours. */
+/* gone_machines.h - keeps a rollout from waiting for machines whose heartbeats have stopped, and
+ * for silent followers that cannot have deferred their reports. Applies only when `--seen-within`
+ * is less than two hours. */
 #ifndef DELIVERY_MACHINES_GONE_MACHINES_H
 #define DELIVERY_MACHINES_GONE_MACHINES_H
 

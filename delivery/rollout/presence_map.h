@@ -29,6 +29,8 @@ struct presence_map {
     bool lacks_endpoints; /* this client has no endpoint for some members */
     bool is_starting;     /* every member that has answered has just started */
     uint64_t now_ns;      /* the latest log time that any member has reported */
+    /* No member has let followers defer their positions after this log time; 0 if unknown. */
+    uint64_t deferred_ns;
     struct string_table names;
     struct bytes newest, processes;
 };

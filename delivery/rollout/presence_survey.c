@@ -24,6 +24,7 @@ struct survey {
      * PRESENCE_SILENT_MS. `has_listened` is set if a member has been listening for at least that
      * long. */
     bool has_new_member, has_listened;
+    uint32_t unknown_count; /* members that have not said when followers could last defer */
     struct source sources[PRESENCE_HANDLES_MAX + 1];
     uint32_t source_count;
 };
@@ -50,6 +51,8 @@ static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
             span_to_string(after, sizeof after, SPAN_TEXT(page.at[page.count - 1].name));
         listening_ms = min_u64(listening_ms, page.listening_ms);
         survey->presence->now_ns = max_u64(survey->presence->now_ns, page.now);
+        survey->presence->deferred_ns = max_u64(survey->presence->deferred_ns, page.deferred_until);
+        survey->unknown_count -= at_end && page.deferred_until != 0;
         ca_presence_page_close(&page);
     }
     survey->has_new_member = survey->has_new_member || listening_ms < PRESENCE_SILENT_MS;
@@ -178,7 +181,10 @@ void presence_survey(struct presence_map *presence, struct ca *ca,
             survey->sources[survey->source_count++].ca = others->at[i];
     random_fill(presence->names.key, sizeof presence->names.key);
     read_members(survey, ca);
+    survey->unknown_count = survey->open_count;
     ask_all_nodes(survey);
+    if (survey->unknown_count > 0)
+        presence->deferred_ns = 0;
     note_missing(survey);
     presence->is_starting = survey->has_new_member && !survey->has_listened;
     bytes_free(survey);

@@ -52,8 +52,10 @@ static enum err copy_page(void *into, const struct message *reply)
 {
     const struct message_presence_page_is *is = &reply->presence_page_is;
     struct search *search = into;
-    *search->page = (struct ca_presence_page){
-        .at_end = is->at_end, .listening_ms = is->listening_ms, .now = is->now};
+    *search->page = (struct ca_presence_page){.at_end = is->at_end,
+                                              .listening_ms = is->listening_ms,
+                                              .now = is->now,
+                                              .deferred_until = is->deferred_until};
     TRY(copy_rows(search->page, is->watchers));
     search->resume_size = min_u64(is->resume.size, sizeof search->resume);
     if (search->resume_size > 0)

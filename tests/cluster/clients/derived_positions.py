@@ -8,7 +8,7 @@ import msgpack
 import pytest
 from kit.backups import backup, launch
 from kit.changes import write, write_many
-from kit.clocks import set_clock
+from kit.clocks import restart_with_clock, set_clock
 from kit.commands import CHANGEAGENT, check_exit, command, execute
 from kit.consumers import consumer_rows, place, places, report, report_many, try_report
 from kit.credentials import Client, expect_done, start_keyed_nodes
@@ -227,7 +227,7 @@ def start_deferring(sandbox):
     for number in range(3):
         report_many(node, ["idle%d.%d" % (number, each) for each in range(17)], position=0,
                     follows=record("t%d/*" % number))
-    set_clock(node, 720)
+    restart_with_clock(node, 720)  # it cannot know whether followers have deferred
     return node
 
 

@@ -27,6 +27,12 @@ def start_with_clock(node, ahead):
             os.environ.pop(name)
 
 
+def restart_with_clock(node, ahead):
+    node.kill()
+    start_with_clock(node, ahead)
+    wait_leader([node])
+
+
 def cluster_with_clocks(sandbox, ahead=0):
     cluster = sandbox.cluster(start=False)
     for node in cluster.nodes:

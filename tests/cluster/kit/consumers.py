@@ -5,7 +5,8 @@ import subprocess
 import msgpack
 import zmq
 from kit import harness
-from kit.credentials import expect_done
+from kit.commands import cli
+from kit.credentials import Client, expect_done
 from kit.harness import PATIENCE_MS, ask_until, check, context, put_map, wait_for
 from kit.keys import expect, try_put
 from kit.nodes import history_of
@@ -67,6 +68,20 @@ def report_many(node, names, **fields):
             for reply in [msgpack.unpackb(client.recv()) for _ in part]:
                 if reply["verb"] != "put_done":
                     report(node, part[reply["req"] - 1], **fields)
+
+
+def start_idle_tenants(node, count):
+    """Returns the connections of tenants that each have a long poll and a stored position."""
+    names, sockets = ["idle%d" % number for number in range(count)], []
+    report_many(node, names, position=0)
+    cli("authority", "sign", node.keyed.authority.dir, "client", *names, "--read", "idle/*")
+    for name in names:
+        client = Client(node.keyed, name)
+        sockets.append(client.connect(zmq.DEALER, node.keyed.api))
+        sockets[-1].send(msgpack.packb({"verb": "hello", "certificate": client.fields["certificate"]}))
+        sockets[-1].recv()
+        sockets[-1].send(msgpack.packb({"verb": "list", "now": True, "block_ms": 60000, "can_defer": True}))
+    return sockets
 
 
 class NamedWatch:
