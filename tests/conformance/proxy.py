@@ -6,7 +6,7 @@ A fault is a map with what it meets and what it does:
   node    1, 2 or 3; `first`: the one of the first message that is met; without it any node
   after   so many messages pass first;  count  so many are met, then no more
   share   each is met with this probability
-  lacks   only requests without this field;  has  only messages in which this field is not empty
+  lacks   only requests without this field
   prefix  only requests for this prefix of keys
   topic   only topics of the stream that begin with this
   do      drop; delay (ms); duplicate (after ms); garble (no msgpack any more); shorten (the encoded rows, at a random
@@ -53,8 +53,6 @@ class Faults:
             for rule in self.rules:
                 if rule["on"] not in names or ("lacks" in rule and fields.get(rule["lacks"])) or \
                         not topic.startswith(rule.get("topic", "").encode()):
-                    continue
-                if "has" in rule and not fields.get(rule["has"]):
                     continue
                 if "prefix" in rule and fields.get("prefix") not in (rule["prefix"], rule["prefix"].encode()):
                     continue

@@ -11,8 +11,8 @@ void stream_pages_request(struct ca_follow *follow);
 /* Requests the head of the log. The reply moves the position there. */
 void stream_pages_request_head(struct ca_follow *follow);
 
-/* If follow->page is NULL, sets it to the next page that has arrived, if there is one. */
-void stream_pages_take(struct ca_follow *follow);
+/* Call this after closing a finished follow->page. Sets it to the next page that has arrived. */
+void stream_pages_on_page_end(struct ca_follow *follow);
 
 /* Schedules a retry, or ends the follower if a retry cannot help. */
 void stream_pages_on_error(struct ca_follow *follow, const struct ca_error *error);

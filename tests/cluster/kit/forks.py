@@ -13,11 +13,11 @@ LANGUAGES = "c", "python", "node"
 NO_HASH = "0" * 64
 
 
-def open_driver(sandbox, language, nodes, access=None):
-    """Returns the driver of one library with an open client, which logs to LANGUAGE.log."""
+def open_driver(sandbox, language, nodes, access=None, wrapper=()):
+    """Returns the driver of one library with an open client, which logs to LANGUAGE.log. `wrapper` runs it."""
     need_library()
     run = load_module("conformance", os.path.join(ROOT, "tests", "conformance", "run"))
-    driver = run.Driver(language, open(os.path.join(sandbox.dir, language + ".log"), "a"))
+    driver = run.Driver(language, open(os.path.join(sandbox.dir, language + ".log"), "a"), wrapper)
     sandbox.processes.append(driver.process)
     driver.call("open", **{"timeout_ms": 10000, "endpoints": [node.places()["api"] for node in nodes],
                            **(access or {})})

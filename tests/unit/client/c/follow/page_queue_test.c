@@ -45,8 +45,8 @@ TEST(the_window_is_what_the_program_reads_in_three_round_trips)
 {
     static const struct {
         uint64_t bytes_per_ms, round_trip_ms, window;
-    } cases[] = {{100000, 0, PAGE_QUEUE_WINDOW_MIN},
-                 {100, 200, PAGE_QUEUE_WINDOW_MIN},
+    } cases[] = {{100000, 0, 6000000},
+                 {50, 200, PAGE_QUEUE_WINDOW_MIN},
                  {100000, 40, 12000000},
                  {100000, 200, PAGE_QUEUE_WINDOW_MAX}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

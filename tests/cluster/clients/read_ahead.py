@@ -1,0 +1,66 @@
+"""A follower reads only as far ahead as its program and its link need."""
+import os
+
+import pytest
+from kit.backups import backup, restore_in_place
+from kit.changes import write
+from kit.consumers import places
+from kit.forks import LANGUAGES, open_driver, open_followers, take
+from kit.harness import check, wait_for
+from kit.nodes import one_node, wait_level
+from kit.python_library import front_of
+from kit.slow_link import SlowLink
+
+SIZE = 100  # of a value; a page of 64 KiB has about 400 such changes
+
+
+def fill(node, count):
+    for _ in range(0, count, 500):
+        write(node, *({"data": os.urandom(SIZE)} for _ in range(500)))
+
+
+def test_a_slow_program_gets_no_change_that_a_distant_restore_has_discarded(sandbox):
+    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/backup"
+    fill(node, 3500)
+    check(backup(node, saved)[0] == 0, "a backup")
+    fill(node, 9500)
+    drivers = open_followers(sandbox, [node], 500)
+    take(drivers, 1)
+    restore_in_place(sandbox, node, saved)
+    last = write(node, {"data": "new"})
+    for language, driver in drivers.items():
+        rows = driver.call("take", count=1, ms=50000)["rows"]
+        reply = driver.call("take", count=last - rows[0]["id"], ms=50000)
+        check(reply["result"] == "ok" and reply["rows"][-1]["data"] == b"new".hex(),
+              "%s: %r" % (language, {**reply, "rows": reply["rows"][-1:]}))
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_a_clean_stop_on_a_narrow_link_stores_the_position(sandbox, language):
+    """The report of the position and the reply to a put use the connection on which the pages are pushed."""
+    link = SlowLink(sandbox, rtt_ms=50, kbit=500)
+    node = wait_level(link.near_cluster().nodes[0])
+    fill(node, 20000)
+    driver = open_driver(sandbox, language, [node], {"timeout_ms": 30000}, link.command())
+    driver.call("follow", consumer="reader")
+    check(len(driver.call("take", count=900, ms=50000)["rows"]) == 900, "changes are missing")
+    driver.call("ack")
+    driver.call("unfollow")
+    check(driver.call("put", data="")["result"] == "ok", "the put has failed")
+    driver.call("close")
+    check(places(node)["reader"][0] == 900, places(node))
+    check(link.counters().down < 500000, "it has downloaded %d bytes" % link.counters().down)
+
+
+@pytest.mark.parametrize("language", [*LANGUAGES, "asyncio"])
+def test_a_follower_reads_ahead_of_a_program_that_makes_calls(sandbox, language):
+    node = one_node(sandbox)
+    fill(node, 20000)
+    front = front_of(node)
+    driver = open_driver(sandbox, language, [node], {"endpoints": [front.api]})
+    driver.call("follow")
+    driver.call("put", data="")
+    wait_for("credit", lambda: driver.call("take", count=500, ms=50000) and front.faults.sent("credit"), every=0)
+    credits = [fields.get("credit", 0) for _, fields in front.faults.sent("list")]
+    check(0 < credits[0] <= 64 << 10 and all(credits), "the credits are %r" % credits)
+    check(all(fields.get("bytes") for _, fields in front.faults.sent("credit")), "a push was cancelled")
