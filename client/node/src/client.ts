@@ -54,8 +54,8 @@ const OPTION_NAMES = ["timeout", "linearizable", "maxLag", "log", "serverKey", "
 
 export type PutOptions = Omit<NewChange, "data"> & WriteOptions;
 
-/** Validates and returns the endpoints. If `given` is empty, it uses CHANGEAGENT_ENDPOINTS or else the default
- * endpoint, as the command line does. */
+/** Validates and returns the endpoints. If `given` is empty, it uses CHANGEAGENT_ENDPOINTS, as the command line does.
+ * An empty result stands for the node on this machine. */
 function findEndpoints(given: readonly string[], hasKeys: boolean): readonly string[] {
   const source = given.length > 0 ? "endpoints" : "CHANGEAGENT_ENDPOINTS";
   const split = (text: unknown): string[] | null => (typeof text === "string" ? text.match(/[^,\s]+/g) : null);
@@ -66,7 +66,7 @@ function findEndpoints(given: readonly string[], hasKeys: boolean): readonly str
     throw new UsageError(`${source}: ${found.length} were given; the limit is ${NODES_MAX}`, "E_LIMIT");
   const wrong = named.filter((_, index) => !isEndpoint(found[index]));
   if (wrong.length > 0) throw new UsageError(`${source}: ${JSON.stringify(wrong[0])} is not an endpoint; write HOST:PORT`);
-  return found.length > 0 ? found : ["tcp://127.0.0.1:7600"];
+  return found;
 }
 
 function findKeys(options: ClientOptions): Keys | undefined {
@@ -123,6 +123,7 @@ export class Client {
     const file = source?.read();
     this.engine.certificate = file?.certificate ?? "";
     this.sockets = new Sockets(this.engine, own ?? file?.keys, source, () => this.work());
+    if (found.length === 0) this.sockets.seekPort();
   }
 
   /** Ends all calls, followers, watches and mirrors, and closes all sockets. */

@@ -7,13 +7,15 @@ import type { CredentialsFile, Keys } from "./credentials.js";
 import type { Engine } from "./engine.js";
 import { Refused } from "./errors.js";
 import type { Stream } from "./follow.js";
-import { resolveStream } from "./nodes.js";
+import { Node, resolveStream } from "./nodes.js";
 import { Reader } from "./reader.js";
 
 const BUFFERED_MAX = 1000;
 /** After this many consecutive failed handshakes for each of the cluster's public keys, we assume that a node rejects
  * this client. */
 const FAILURES_MAX = 14;
+/** How long the first port is tried. This doubles four times. */
+const PORT_MS = 100;
 
 export function nowMs(): number {
   return Math.floor(performance.now());
@@ -85,6 +87,7 @@ export class Sockets {
   /** One connection for each of engine.nodes, in the same order. An index into either array is called a slot. */
   #connections: Connection[] = [];
   #renews = false;
+  #portTimer: NodeJS.Timeout | undefined;
 
   constructor(readonly engine: Engine, private keys: Keys | undefined, private readonly credentials: CredentialsFile | undefined,
     private readonly work: () => void) {
@@ -108,6 +111,17 @@ export class Sockets {
   stream(slot: number): string {
     const { stream, endpoint } = this.engine.nodes[slot]!;
     return resolveStream(stream, endpoint, this.#connections[slot]!.address);
+  }
+
+  /** A client with keys and no endpoint alternates between ports 7603 and 7600 until one accepts it. When it has tried
+   * both, it stays at a port 7603 that rejects it, so that its calls fail with that reason. */
+  seekPort(tried = 0): void {
+    if (this.keys === undefined || this.engine.cluster || this.#connections[0]!.up) return;
+    const isRejected = tried > 2 && tried % 2 === 1 && this.#connections[0]!.failures > 0;
+    this.#portTimer = setTimeout(() => this.seekPort(isRejected ? tried : tried + 1), PORT_MS << Math.min(tried, 4));
+    if (isRejected) return;
+    this.engine.nodes[0] = new Node(`tcp://127.0.0.1:${tried % 2 === 0 ? 7603 : 7600}`);
+    this.work();
   }
 
   #connect(slot: number): Connection {
@@ -206,6 +220,7 @@ export class Sockets {
   }
 
   close(): void {
+    clearTimeout(this.#portTimer);
     this.#connections.forEach((connection) => connection.close());
     this.#connections = [];
   }

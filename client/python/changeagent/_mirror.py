@@ -339,8 +339,8 @@ class Mirrors:
     def open(self, kind: Type[M], prefix: Any, file: Any, consumer: Any, hold: Any) -> M:
         name, hold_s = check_consumer(consumer, hold)
         engine = self._engine
-        origin = Origin([node.endpoint for node in engine.nodes], engine.timeout_ms, engine.patience_ms, self._access,
-                        self._session)
+        endpoints = [] if engine.seeks_port else [node.endpoint for node in engine.nodes]
+        origin = Origin(endpoints, engine.timeout_ms, engine.patience_ms, self._access, self._session)
         updater = Updater(origin, check_text("prefix", prefix, KEY_BYTES_MAX),
                           None if file is None else _check_path(file), Consumer(name, prefix, hold_s) if name else None)
         mirror = kind(updater, engine)

@@ -26,8 +26,8 @@ def _split(text: Any) -> List[Any]:
 
 
 def find_endpoints(given: Sequence[Any], access: Access) -> List[str]:
-    """Validates and returns the endpoints. If `given` is empty, it uses CHANGEAGENT_ENDPOINTS or else the default
-    endpoint, as the command line does."""
+    """Validates and returns the endpoints. If `given` is empty, it uses CHANGEAGENT_ENDPOINTS, as the command line
+    does. An empty result stands for the node on this machine."""
     source, found = "endpoints", [part for text in given for part in (not is_endpoint(text) and _split(text) or [text])]
     if not found:
         source = "CHANGEAGENT_ENDPOINTS"
@@ -37,7 +37,7 @@ def find_endpoints(given: Sequence[Any], access: Access) -> List[str]:
     for endpoint in found:
         if not is_endpoint(complete_endpoint(endpoint, False)):
             raise UsageError("%s: %r is not an endpoint; write HOST:PORT" % (source, endpoint))
-    return [complete_endpoint(endpoint, access.keys is not None) for endpoint in found] or ["tcp://127.0.0.1:7600"]
+    return [complete_endpoint(endpoint, access.keys is not None) for endpoint in found]
 
 
 def find_access(server_key: Optional[str], public_key: Optional[str], secret_key: Optional[str],

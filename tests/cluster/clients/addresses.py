@@ -12,17 +12,19 @@ import urllib.request
 from socket import create_connection, create_server
 
 import msgpack
+import pytest
 import zmq
 from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.credentials import Authority
 from kit.connections import port_of
 from kit.files import write_file
-from kit.harness import ROOT, check, has_long_form, long_only, tool, wait_for, wait_leader
+from kit.harness import PATIENCE_S, ROOT, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.machine import isolate, need_program
 from kit.network import CLIENTS, ip
 from kit.node_library import need_library
 from kit.nodes import one_node, wait_level
+from kit.python_library import changeagent
 from kit.servers import Servers
 
 CONFORMANCE = os.path.join(ROOT, "tests", "conformance")
@@ -389,3 +391,32 @@ def test_the_libraries_take_the_short_forms_of_the_command_line(sandbox):
         clients.must("open", endpoints=endpoints, **more)
         clients.count()
         clients.must("close")
+
+
+@pytest.mark.parametrize("plain, keyed", [(7600, 7603), (7700, 7600)])
+def test_a_library_with_credentials_and_no_endpoint_finds_the_port(sandbox, plain, keyed):
+    """One client of each library is open before the node starts."""
+    use_own_network(sandbox)
+    need_library()
+    authority, other = Authority(sandbox, "n1"), os.path.join(sandbox.dir, "other")
+    cli("authority", "new", other)
+    config = write_file(os.path.join(sandbox.dir, "n1.conf"), (
+        "node\n    credentials = %s\napi\n    listen = tcp://127.0.0.1:%d\n    keyed_listen = tcp://127.0.0.1:%d\n"
+        "    keyed_stream = tcp://127.0.0.1:7604\nconsensus\n    listen = tcp://127.0.0.1:7602\n")
+        % (authority.file("n1"), plain, keyed))
+    clients = Clients(sandbox, ["python", "asyncio", "node"])
+    clients.must("open", endpoints=[], credentials=authority.file("operator"))
+    sandbox.run([CHANGEAGENTD, "--data", os.path.join(sandbox.dir, "data"), "--config", config],
+                stderr=subprocess.DEVNULL)
+    clients.count()
+    clients.must("close")
+    clients.must("open", endpoints=[], credentials=authority.file("operator"))
+    clients.count()
+    clients.must("close")
+    if keyed == 7603:
+        clients.must("open", endpoints=[], credentials=os.path.join(other, "operator.cred"))
+        replies = clients.call("count", tags=[])
+        check(all(reply.get("name") == "E_DENIED" for reply in replies.values()), replies)
+    with changeagent.Client(credentials=authority.file("operator")) as client, client.mirror("a/") as mirror:
+        mirror.wait_for(client.put("x", key="a/1").id, timeout=PATIENCE_S)
+        check(mirror["a/1"] == b"x", "the mirror lacks the key")
