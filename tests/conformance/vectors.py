@@ -1,8 +1,12 @@
 #!/usr/bin/python3
 """vectors.py: replays vectors.json with the Python library. It needs no node."""
+import hashlib
 import json
 import os
+import struct
 import sys
+
+import msgpack
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.realpath(__file__))
@@ -20,6 +24,19 @@ def to_change(fields):
     change = Change(bytes.fromhex(fields.get("data", "")), **given)
     change.id, change.ts = fields.get("id", 0), int(fields.get("ts", 0))
     return change
+
+
+def change_hash(before, change):
+    """As docs/internals/protocol.md defines it. The library computes no hashes."""
+    def sized(data):
+        return struct.pack("<Q", len(data)) + data
+    kind = 0 if change.key is None else 2 if change.delete else 1
+    headers = msgpack.packb(dict(change.headers)) if change.headers else b""
+    tags = list(dict.fromkeys(change.tags))
+    whole = (before, struct.pack("<QQQQ", change.id, change.ts, change.type, kind), sized((change.key or "").encode()),
+             struct.pack("<Q", len(tags)), *(sized(tag.encode()) for tag in tags), sized(headers),
+             sized(change.ctype.encode()), sized(change.data))
+    return hashlib.blake2b(b"".join(whole), digest_size=32).digest()
 
 
 def replay(transcript):
@@ -41,9 +58,9 @@ def main():
         cursor = _codec.cursor_parse(vector["text"])
         check((cursor.id if cursor else None) == vector.get("id"), vector)
         check(cursor is None or _codec.cursor_print(cursor) == vector["text"], vector)
-    before = b""
+    before = bytes(32)
     for vector in vectors["hashes"]:
-        before = _codec.change_hash(before, to_change(vector))
+        before = change_hash(before, to_change(vector))
         check(before.hex() == vector["hash"], vector)
     for vector in vectors["follows"]:
         terms = [vector.get(name, ()) for name in ("tags", "all_tags", "no_tags")]

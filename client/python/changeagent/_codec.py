@@ -1,7 +1,6 @@
 """Encodes, parses and validates protocol values: put bodies, cursors and changes. Pure."""
 from __future__ import annotations
 
-import hashlib
 import re
 import struct
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Sequence, Tuple
@@ -256,20 +255,3 @@ def decode_change(row: Mapping[str, Any], position: str) -> Change:
 
 def position_of(cluster: str, history: str) -> str:
     return "ca1.%s.%s" % (cluster, history) if cluster and history else ""
-
-
-def _sized(data: bytes) -> bytes:
-    return struct.pack("<Q", len(data)) + data
-
-
-def change_hash(before: bytes, change: Change) -> bytes:
-    """Computes the hash of a change that was read, given the hash of the previous change. This can verify a copy of the
-    log."""
-    kind = 0 if change.key is None else 2 if change.delete else 1
-    headers = msgpack.packb(dict(change.headers)) if change.headers else b""
-    tags = list(dict.fromkeys(change.tags))
-    whole: Tuple[bytes, ...] = (
-        before or NO_HASH, struct.pack("<QQQQ", change.id, change.ts, change.type, kind),
-        _sized((change.key or "").encode()), struct.pack("<Q", len(tags)),
-        *(_sized(tag.encode()) for tag in tags), _sized(headers), _sized(change.ctype.encode()), _sized(change.data))
-    return hashlib.blake2b(b"".join(whole), digest_size=32).digest()
