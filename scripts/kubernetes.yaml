@@ -2,7 +2,7 @@
 #
 #   deploy/helm/create-secrets ca
 #
-# Then set `image` to the one that `make image` built, and run kubectl apply -f kubernetes.yaml.
+# Then load the image that `make image` built into your nodes or set `image`, and run kubectl apply -f kubernetes.yaml.
 # `make kubernetes-manifest` generates this file from the Helm chart in deploy/helm.
 ---
 # Source: changeagent/templates/disruption-budget.yaml
@@ -55,7 +55,7 @@ metadata:
     app.kubernetes.io/name: changeagent
     helm.sh/chart: changeagent-1.4.0
   annotations:
-    changeagent/pod-checksum: "42591644b106c34b25282ae1e1eb7c11d1660221cef7e4f28319be3481ec6c48"
+    changeagent/pod-checksum: "54fd2b37b4e5c6f1078e9ffa3c6814d967b457e25396a28a0177e8f0ee5d5ade"
 spec:
   serviceName: changeagent
   replicas: 3
@@ -104,7 +104,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: changeagent
-          image: changeagent
+          image: changeagent:1.4.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -163,4 +163,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: 59a2ae1c270ef0a4
+# checksum: 51223ac0710a02b5

@@ -1,8 +1,9 @@
 # The name of the StatefulSet, the Service and the Secret. Default: the name of the release.
 name: ""
 
-# The image that `make image` builds, as your nodes pull it.
-image: changeagent
+# The image that `make image` builds, as your nodes pull it. Default: changeagent:VERSION, with the version of the chart,
+# because Kubernetes always pulls an image that has no tag. If you set `imagePullPolicy`, the default has no tag.
+image: ""
 imagePullPolicy: ""
 imagePullSecrets: []
 
@@ -16,13 +17,13 @@ forceRevision: 0
 # How servers find each other: `dns` uses the SRV records of the Service, and `kubernetes` asks the API for the pods.
 discovery: dns
 
-# With `discovery: kubernetes`, the pods need a service account that may get, list and patch pods.
+# With `discovery: kubernetes`, the pods need a service account that may list and patch pods.
 rbac:
   create: true
 # An existing service account for the servers. Default: the chart creates one if it needs one.
 serviceAccountName: ""
 
-# Kubernetes does not allow these to change after the installation.
+# Kubernetes does not allow these to change after the installation. See "Enlarge the volumes" in docs/kubernetes.md.
 storage:
   size: 10Gi
   className: ""
@@ -31,6 +32,7 @@ resources:
   requests: {cpu: 250m, memory: 512Mi}
 
 # Servers are spread over nodes and zones. `ScheduleAnyway` is a preference, and `DoNotSchedule` a requirement.
+# In production, set `nodes: DoNotSchedule`, or a drain can leave a majority of the servers on one node.
 spread:
   nodes: ScheduleAnyway
   zones: ScheduleAnyway

@@ -70,7 +70,8 @@ imagePullSecrets:
 {{/* What all containers have in common. Takes the same list. */}}
 {{- define "changeagent.containerSettings" -}}
 {{- $values := (first .).Values -}}
-image: {{ toYaml $values.image }}
+{{- $tag := ternary (printf ":%s" (first .).Chart.Version) "" (empty $values.imagePullPolicy) -}}
+image: {{ $values.image | default (print "changeagent" $tag) | toYaml }}
 {{- with $values.imagePullPolicy }}
 imagePullPolicy: {{ . }}
 {{- end }}

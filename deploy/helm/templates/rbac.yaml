@@ -16,7 +16,7 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list]
+    verbs: [list]
   # Each server annotates its own pod with its node id and cluster id.
   - apiGroups: [""]
     resources: [pods]

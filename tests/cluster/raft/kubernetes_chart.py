@@ -2,6 +2,7 @@
 import base64
 import os
 import pathlib
+import re
 import subprocess
 
 import yaml
@@ -42,6 +43,14 @@ def test_the_manifest_is_restricted_and_keeps_its_immutable_fields(sandbox):
         check(security.get(field) == value, "`restricted` requires %s: %s" % (field, value))
 
 
+def test_the_manifest_and_the_example_use_the_image_of_this_version(sandbox):
+    """Kubernetes always pulls an image that has no tag, so one that was loaded into a node would not start."""
+    expected = {"changeagent:" + pathlib.Path(ROOT, "VERSION").read_text().strip()}
+    for path in ("scripts/kubernetes.yaml", "deploy/helm/examples/sync-sidecar.yaml"):
+        images = set(re.findall(r"image: (changeagent\S*)", pathlib.Path(ROOT, path).read_text()))
+        check(images == expected, "%s uses %s" % (path, images))
+
+
 def test_one_command_creates_the_secrets_of_the_chart(sandbox):
     authority = pathlib.Path(sandbox.dir, "the ca")
     servers = create_secrets("--name", "log", "-n", "data", authority)
@@ -59,6 +68,8 @@ def test_one_command_creates_the_secrets_of_the_chart(sandbox):
         for name, data in secret["data"].items():
             check(base64.b64decode(data) == (authority / name).read_bytes() != b"", "%s differs" % name)
             check((authority / name).stat().st_mode & 0o077 == 0, "others can read %s" % name)
+    [token] = (authority / "gateway.tokens").read_text().splitlines()
+    check(token.split()[-1] == "monitor", "the token for the metrics can read values: %s" % token)
 
     unused = pathlib.Path(sandbox.dir, "unused")
     for words, advice in (([], "is missing"), ([unused, "outbox"], "unknown component"),
