@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 
+import images
 import yaml
 from control_plane import run
 from kit.harness import ROOT, check
@@ -125,6 +126,12 @@ def test_conventions_of_helm(release):
     check("kind: StatefulSet" in rendered, "as a dependency: %s" % rendered)
 
 
+def test_the_default_image(release):
+    for values, image in (({}, images.PRODUCT), ({"imagePullPolicy": "Never"}, "changeagent"),
+                          ({"image": "changeagent"}, "changeagent")):
+        check("image: %s\n" % image in release.helm("template", values=values), "%r does not use %s" % (values, image))
+
+
 def test_secrets_of_another_authority_are_not_replaced(release):
     release.create_secrets()
     before = release.get("secrets/changeagent")["data"]
@@ -153,7 +160,8 @@ def test_upgrade_from_the_earlier_manifest(release):
     release.kubectl("create", "secret", "generic", "changeagent",
                     *("--from-file=%s/%s.cred" % (release.authority, name) for name in names))
     enforce("baseline")
-    release.kubectl("apply", "-f", HERE / "earlier-manifest.yaml")
+    earlier = (HERE / "earlier-manifest.yaml").read_text().replace("image: changeagent", "image: " + images.PRODUCT)
+    release.kubectl("apply", "-f", "-", stdin=earlier)
     release.wait_healthy()
     release.execute(0, "put", "kept", "--key", "before")
     enforce("restricted")

@@ -1,26 +1,19 @@
-"""The gateway, the checkpointer, backups and their restore, and the example with sync, each in its pod."""
+"""The gateway, the checkpointer and the example with sync, each in its pod."""
 import json
 import pathlib
 import re
 import subprocess
 
+import images
 import yaml
 from control_plane import HOST_IP, run
 from kit.files import write_files
-from kit.harness import ROOT, check, wait_for
-from release import CHART, PATIENCE_S
+from kit.harness import check, wait_for
+from release import CHART, PATIENCE_S, from_the_manual
 
 S3_URL, S3_REGION = "https://%s:9000" % HOST_IP, "us-east-1"
 S3_KEYS = {"AWS_ACCESS_KEY_ID": "checkpointer", "AWS_SECRET_ACCESS_KEY": "only-for-this-test"}
-DRAINING_SERVER = """import functools, http.server, signal, sys, time
-signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory="/srv/site")
-try:
-    with http.server.ThreadingHTTPServer(("", 8080), handler) as server:
-        server.serve_forever()
-finally:
-    time.sleep(13)
-"""
+DRAINING_SERVER = "busybox httpd -f -p 8080 -h /www & trap 'kill $!; busybox sleep 13; exit' TERM; wait"
 
 
 def make_certificate(directory, name):
@@ -43,29 +36,32 @@ def start_private_bucket(release):
     release.kubectl("create", "secret", "generic", "s3", *("--from-literal=%s=%s" % pair for pair in S3_KEYS.items()))
 
 
-def wait_pod(release, suffix, state):
-    return wait_for("a pod %s to be %s" % (suffix, state), every=0.5, ask=lambda: next(
-        (pod for pod in release.pods(suffix).values() if pod.reported == state), None), seconds=PATIENCE_S)
+def add_token(release, *permissions):
+    created = dict(line.split(": ", 1) for line in run("changeagent-gateway", "--new-token", *permissions).splitlines()
+                   if ": " in line)
+    with open(release.authority / "gateway.tokens", "a") as tokens:
+        print(created["line for the file"], file=tokens)
+    release.create_secrets("gateway")
+    return created["token"]
 
 
-def check_gateway(release, host, certificate):
-    pod = wait_pod(release, "-gateway", ("Running", True))
+def check_gateway(release, host, certificate, reader):
+    """The requests go through the Service."""
+    release.wait_ready(release.name + "-gateway", 1)
 
     def get(path, token):
-        return run("curl", "-sS", "--cacert", certificate, "--resolve", "%s:7680:%s" % (host, pod.ip),
-                   "--oauth2-bearer", token, "-w", " %{http_code}", "https://%s:7680/ca%s" % (host, path))
+        return subprocess.run(["curl", "-s", "-m", "10", "--cacert", certificate, "--oauth2-bearer", token, "-w",
+                               " %{http_code}", "https://%s:7680/ca%s" % (host, path)],
+                              stdout=subprocess.PIPE, text=True).stdout
 
-    token = (release.authority / "metrics.token").read_text()
-    wait_for("a read through the gateway", lambda: get("/keys/site/index.html", token) == "first 200", every=1,
+    monitor = (release.authority / "metrics.token").read_text()
+    wait_for("a read through the gateway", lambda: get("/keys/site/index.html", reader) == "first 200", every=1,
              seconds=PATIENCE_S)
     check(get("/metrics", "wrong").endswith(" 401"), "the gateway needs no token")
+    check(get("/keys/site/index.html", monitor).endswith(" 403"), "the token for the metrics can read values")
     wait_for("the metrics of all servers", every=1,
-             ask=lambda: len(re.findall(r"^changeagent_up\{.*\} 1$", get("/metrics", token), re.M)) == 3,
+             ask=lambda: len(re.findall(r"^changeagent_up\{.*\} 1$", get("/metrics", monitor), re.M)) == 3,
              seconds=PATIENCE_S)
-    slices = release.get("endpointslices?labelSelector=kubernetes.io/service-name=%s-gateway" % release.name,
-                         "apis/discovery.k8s.io/v1")["items"]
-    check(slices[0]["ports"][0]["port"] == 7680 and slices[0]["endpoints"][0]["addresses"] == [pod.ip],
-          "the Service does not lead to the gateway: %r" % slices)
 
 
 def find_targets(release, job):
@@ -83,7 +79,7 @@ def check_checkpointer(release):
 
 
 def served(pod):
-    return run("sh", "-c", "curl -fsS -m 5 http://%s:8080/index.html || true" % pod.ip)
+    return pod.ip and run("sh", "-c", "curl -fsS -m 5 http://%s:8080/index.html || true" % pod.ip)
 
 
 def check_sidecar(release):
@@ -93,12 +89,13 @@ def check_sidecar(release):
     release.kubectl("create", "secret", "generic", "web", "--from-file=%s/web.cred" % release.authority)
     example = yaml.safe_load(pathlib.Path(CHART, "examples", "sync-sidecar.yaml").read_text())
     example["spec"]["replicas"] = 3
-    example["spec"]["template"]["spec"]["containers"][-1]["command"] = ["python3", "-c", DRAINING_SERVER]
+    example["spec"]["template"]["spec"]["containers"][-1].update(
+        image=images.BUSYBOX, command=["busybox", "sh", "-c", DRAINING_SERVER])
     (release.dir / "web.json").write_text(json.dumps(example))
     release.kubectl("apply", "-f", release.dir / "web.json")
 
     def pods():
-        return list(release.kubelet.pods_of(release.namespace, "web").values())
+        return list(release.pods("web").values())
 
     def wait_served(text):
         wait_for("three pods to serve " + text, lambda: [served(pod) for pod in pods()] == [text] * 3,
@@ -122,23 +119,9 @@ def check_sidecar(release):
     wait_served("second")
 
 
-def back_up(release, job):
-    """Returns the backups that are on the volume afterwards."""
-    release.kubectl("create", "job", job, "--from=cronjob/%s-backup" % release.name)
-    volume = wait_pod(release, "-backup", ("Succeeded", False)).volumes["backup"]
-    release.kubectl("delete", "job", job, "--cascade=foreground")
-    return sorted(volume.glob("*Z"))
-
-
-def restore_by_the_manual(release, backup):
-    manual = pathlib.Path(ROOT, "docs", "kubernetes.md").read_text()
-    commands = re.search(r"^### Restore$.*?^```sh [^\n]*(.*?)^```", manual, re.S | re.M)[1]
-    commands = re.sub(r"\d{8}T\d{6}Z", backup, commands).replace("changeagent", release.name)
-    run("sh", "-ec", re.sub(r"(helm|kubectl) (?=\w)", r"\1 --namespace %s " % release.namespace, commands), cwd=ROOT)
-
-
 def test_components_run_in_restricted_pods(release):
     release.create_secrets("gateway", "checkpointer")
+    reader = add_token(release, "reader", "--read-keys", "site/")
     start_private_bucket(release)
     host = "%s-gateway.%s.svc" % (release.name, release.namespace)
     certificate, key = make_certificate(release.dir / "tls", "DNS:" + host)
@@ -148,7 +131,7 @@ def test_components_run_in_restricted_pods(release):
                                 "caConfigMap": "s3-ca", "s3": {"region": S3_REGION, "secret": "s3"}})
     release.wait_healthy()
     release.execute(0, "put", "first", "--key", "site/index.html")
-    check_gateway(release, host, certificate)
+    check_gateway(release, host, certificate, reader)
     check_checkpointer(release)
     check_sidecar(release)
     release.command("doctor")
@@ -157,14 +140,11 @@ def test_components_run_in_restricted_pods(release):
 def test_prometheus_scrapes_each_gateway_and_keeps_its_labels(release):
     release.create_secrets("gateway")
     release.apply(replicas=1, gateway={"enabled": True, "plain": True})
-    wait_for("two gateways", every=0.5,
-             ask=lambda: [pod.reported for pod in release.pods("-gateway").values()] == [("Running", True)] * 2,
-             seconds=PATIENCE_S)
-    manual = pathlib.Path(ROOT, "docs", "kubernetes.md").read_text().replace("NAMESPACE", release.namespace)
-    [job] = yaml.safe_load(re.search(r"^- job_name:.*?(?=^```)", manual, re.S | re.M)[0])
-    gateways = sorted(pod.ip + ":7680" for pod in release.pods("-gateway").values())
+    gateways = sorted(pod.ip + ":7680" for pod in release.wait_ready(release.name + "-gateway", 2))
+    [job] = yaml.safe_load(from_the_manual("Gateway").replace("NAMESPACE", release.namespace))
     wait_for("a target for each gateway",
-             lambda: sorted(labels["instance"] for labels in find_targets(release, job)) == gateways)
+             lambda: sorted(labels["instance"] for labels in find_targets(release, job)) == gateways,
+             seconds=PATIENCE_S)
 
     # The operator labels a target with the name of its port, and then applies the rules of the ServiceMonitor.
     values = {"gateway": {"enabled": True, "plain": True, "serviceMonitor": {"enabled": True}}}
@@ -178,21 +158,3 @@ def test_prometheus_scrapes_each_gateway_and_keeps_its_labels(release):
     selected = [item["metadata"]["name"] for item in objects if item["kind"] == "Service"
                 and monitor["selector"]["matchLabels"].items() <= item["metadata"]["labels"].items()]
     check(len(selected) == 1, "each gateway is scraped through all of %s" % selected)
-
-
-def test_a_backup_job_and_a_restore(release):
-    release.name = "log"
-    release.create_secrets("backup")
-    release.apply(backup={"enabled": True, "keep": 1, "schedule": "0 0 29 2 *"})
-    release.wait_healthy()
-    first = back_up(release, "first")
-    release.execute(0, "put", "saved", "--key", "state", "--ack", "all")
-    [backup] = back_up(release, "second")
-    check([backup] != first, "there is no new backup")
-    release.execute(0, "put", "lost", "--key", "state")
-
-    restore_by_the_manual(release, backup.name)
-    release.wait_healthy()
-    check(release.execute(2, "get", "state", "--raw", "--linearizable") == "saved", "the backup was not restored")
-    run("helm", "--namespace", release.namespace, "uninstall", release.name)
-    check(len(release.get("persistentvolumeclaims")["items"]) == 4, "helm uninstall deleted a volume")

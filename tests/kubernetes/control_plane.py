@@ -1,4 +1,4 @@
-"""etcd, kube-apiserver, kube-controller-manager and CoreDNS on a bridge, and a client of the API."""
+"""The control plane of Kubernetes and CoreDNS, on a bridge that has no route out, and a client of the API."""
 import json
 import os
 import pathlib
@@ -10,10 +10,8 @@ import urllib.request
 
 from kit.harness import check, wait_for
 
-BRIDGE, HOST_IP, API_IP, DNS_IP = "pods", "10.244.0.1", "10.96.0.1", "10.96.0.10"
-NODES = ["node-%d" % number for number in range(5)]
-CONTROLLERS = """cronjob deployment disruption endpoint endpointslice garbagecollector job pvc-protection replicaset
-                 root-ca-cert-publisher serviceaccount statefulset""".split()
+BRIDGE, HOST_IP, SERVICES = "nodes", "10.200.0.1", "10.96.0.0/24"
+API_URL = "https://%s:6443" % HOST_IP
 # Answers, including negative ones, are cached for 30 s, as in most clusters.
 COREFILE = """
 cluster.local {
@@ -42,11 +40,6 @@ def run(*words, code=0, stdin=None, **options):
     return done.stdout if code == 0 else done.stderr
 
 
-def resolv_conf(namespace):
-    return ("nameserver %s\nsearch %s.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
-            % (DNS_IP, namespace))
-
-
 class ControlPlane:
     """Its processes end with the PID namespace of the test."""
 
@@ -58,11 +51,10 @@ class ControlPlane:
         self.start_api_server()
         self.write_kubeconfig()
         self.spawn("kube-controller-manager", "--kubeconfig", self.kubeconfig, "--leader-elect=false",
-                   "--secure-port=0", "--root-ca-file", self.ca_file, "--controllers", ",".join(CONTROLLERS))
-        (self.dir / "Corefile").write_text(COREFILE % {"ip": DNS_IP, "kubeconfig": self.kubeconfig})
+                   "--secure-port=0", "--root-ca-file", self.ca_file, "--flex-volume-plugin-dir", self.dir / "flex")
+        self.spawn("kube-scheduler", "--kubeconfig", self.kubeconfig, "--leader-elect=false", "--secure-port=0")
+        (self.dir / "Corefile").write_text(COREFILE % {"ip": HOST_IP, "kubeconfig": self.kubeconfig})
         self.spawn("coredns", "-conf", self.dir / "Corefile")
-        for name in NODES:
-            self.request("POST", "/api/v1/nodes", {"metadata": {"name": name}})
 
     def spawn(self, *words):
         with open(self.dir / (words[0] + ".log"), "a") as log:
@@ -72,19 +64,28 @@ class ControlPlane:
         """The test itself uses the cluster's DNS, like a client in another Kubernetes namespace."""
         run("ip", "link", "set", "lo", "up")
         run("ip", "link", "add", BRIDGE, "address", "02:00:00:00:00:01", "up", "type", "bridge")
-        for address in (HOST_IP + "/16", API_IP + "/32", DNS_IP + "/32"):
-            run("ip", "address", "add", address, "dev", BRIDGE)
-        (self.dir / "resolv.conf").write_text(resolv_conf("default"))
-        run("mount", "--bind", self.dir / "resolv.conf", "/etc/resolv.conf")
+        run("ip", "address", "add", HOST_IP + "/24", "dev", BRIDGE)
+        for setting, value in (("ip_forward", "1"), ("conf/all/send_redirects", "0"),
+                               ("conf/%s/send_redirects" % BRIDGE, "0")):
+            pathlib.Path("/proc/sys/net/ipv4", setting).write_text(value)
+        run("mount", "-t", "tmpfs", "tmpfs", "/run")  # hides the sockets of the machine's services
+        resolver = pathlib.Path("/etc/resolv.conf").resolve()
+        if resolver.is_relative_to("/run"):
+            run("install", "-D", "/dev/null", resolver)
+        (self.dir / "resolv.conf").write_text(
+            "nameserver %s\nsearch default.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
+            % HOST_IP)
+        run("mount", "--bind", self.dir / "resolv.conf", resolver)
 
     def start_api_server(self):
         key, tokens, etcd = self.dir / "accounts.key", self.dir / "tokens.csv", "http://127.0.0.1:2379"
         run("openssl", "genrsa", "-out", key, "2048")
         tokens.write_text("%s,admin,admin,system:masters\n" % self.token)
-        self.spawn("etcd", "--data-dir", self.dir / "etcd", "--listen-client-urls", etcd,
+        self.spawn("etcd", "--data-dir", self.dir / "etcd", "--unsafe-no-fsync", "--listen-client-urls", etcd,
                    "--advertise-client-urls", etcd, "--listen-peer-urls", "http://127.0.0.1:2380")
-        self.spawn("kube-apiserver", "--etcd-servers", etcd, "--cert-dir", self.ca_file.parent, "--secure-port=443",
-                   "--advertise-address", HOST_IP, "--service-cluster-ip-range=10.96.0.0/24",
+        self.spawn("kube-apiserver", "--etcd-servers", etcd, "--cert-dir", self.ca_file.parent,
+                   "--advertise-address", HOST_IP, "--service-cluster-ip-range", SERVICES,
+                   "--kubelet-preferred-address-types=InternalIP",
                    "--authorization-mode=RBAC", "--token-auth-file", tokens, "--service-account-key-file", key,
                    "--service-account-signing-key-file", key, "--service-account-issuer=https://kubernetes.default.svc")
         wait_for("the API server", self.is_ready, every=0.5, seconds=300)
@@ -98,7 +99,7 @@ class ControlPlane:
             return False
 
     def write_kubeconfig(self):
-        cluster = {"server": "https://" + API_IP, "certificate-authority": str(self.ca_file)}
+        cluster = {"server": API_URL, "certificate-authority": str(self.ca_file)}
         pathlib.Path(self.kubeconfig).touch(0o600)
         pathlib.Path(self.kubeconfig).write_text(json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
@@ -107,10 +108,9 @@ class ControlPlane:
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin"}}]}))
 
     def open(self, method, path, body=None):
-        headers = {"Authorization": "Bearer " + self.token,
-                   "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
+        headers = {"Authorization": "Bearer " + self.token, "Content-Type": "application/json"}
         data = None if body is None else json.dumps(body).encode()
-        return urllib.request.urlopen(urllib.request.Request("https://" + API_IP + path, data, headers, method=method),
+        return urllib.request.urlopen(urllib.request.Request(API_URL + path, data, headers, method=method),
                                       context=self.tls)
 
     def request(self, method, path, body=None):

@@ -5,18 +5,27 @@ import socket
 import time
 import urllib.error
 
+import images
 from kit.harness import Failed, check, wait_for
-from release import PATIENCE_S
+from release import PATIENCE_S, from_the_manual
 from workload import Workload
 
 WRITE_WAIT_MAX_S, ELECTION_MAX_S = 5, 10
 
 
 def wait_replaced(release, pods):
+    """Waits until each pod has a successor with an address."""
     def replaced():
         current = release.pods()
-        return all(current.get(pod.name, pod) is not pod and current[pod.name].address_known_at for pod in pods)
-    wait_for("new pods", replaced, every=0.1, seconds=PATIENCE_S)
+        return all(current.get(pod.name, pod).uid != pod.uid and current[pod.name].ip for pod in pods)
+    wait_for("new pods", replaced, every=0.3, seconds=2 * PATIENCE_S)
+
+
+def wait_unschedulable(release, name):
+    def is_unschedulable():
+        conditions = (release.get("pods/" + name) or {"status": {}})["status"].get("conditions", [])
+        return any(condition.get("reason") == "Unschedulable" for condition in conditions)
+    wait_for(name + " to wait for a node", is_unschedulable, every=0.3, seconds=PATIENCE_S)
 
 
 def roll(release):
@@ -27,7 +36,8 @@ def roll(release):
 
 def resolves(release, pod):
     try:
-        return socket.gethostbyname("%s.%s.%s.svc.cluster.local." % (pod.name, release.name, pod.namespace)) == pod.ip
+        name = "%s.%s.%s.svc.cluster.local." % (pod.name, release.name, release.namespace)
+        return socket.gethostbyname(name) == pod.ip
     except socket.gaierror:
         return False
 
@@ -45,8 +55,7 @@ def delete_all_pods(release):
     pods, times = list(release.pods().values()), {}
     release.kubectl("delete", "pods", "--selector", "app=" + release.name, "--wait=false")
     wait_replaced(release, pods)
-    pods = release.pods().values()
-    in_api = max(pod.address_known_at for pod in pods)
+    pods, in_api = release.pods().values(), time.monotonic()
 
     def elected():
         if all(resolves(release, pod) for pod in pods):
@@ -60,18 +69,17 @@ def delete_all_pods(release):
 
 
 def lose_a_volume(release):
-    pod = release.server(1)
-    release.kubectl("delete", "pvc", "data-" + pod.name, "--wait=false")
-    release.kubectl("delete", "pod", pod.name, "--wait=false")
+    pod, before = release.server(1), release.volumes()
+    release.shell(from_the_manual("Replace a volume"))
     wait_replaced(release, [pod])
-    check(release.server(1).volumes["data"] != pod.volumes["data"], "the pod has its old volume")
+    check(release.volumes()["data-" + pod.name] != before["data-" + pod.name], "the pod has its old volume")
 
 
 def scale_to_five(release):
     first = release.server(0)
     release.apply(replicas=5)
     release.wait_healthy()
-    check(release.server(0) is first, "scaling restarted a pod")
+    check(release.server(0).uid == first.uid, "scaling restarted a pod")
 
 
 def scale_to_three(release):
@@ -90,7 +98,7 @@ def bring_back_removed_pods(release):
 
 def may_evict(release, pod):
     try:
-        release.api.open("POST", pod.path + "/eviction?dryRun=All",
+        release.api.open("POST", "/api/v1/namespaces/%s/pods/%s/eviction?dryRun=All" % (release.namespace, pod.name),
                          {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod.name}}).close()
         return True
     except urllib.error.HTTPError as error:
@@ -99,23 +107,23 @@ def may_evict(release, pod):
 
 
 def drain_the_node_of_the_leader(release):
-    """All nodes are cordoned at first, so that the evicted pod stays down while the disruption budget is checked."""
+    """With `spread.nodes: DoNotSchedule`, the evicted pod waits for its node, and does not join another server."""
     pods = release.pods()
     leader = pods.pop(next(member["name"] for member in release.members() if member["leader"]))
-    release.kubectl("cordon", "--selector", "!none")
     try:
         release.kubectl("drain", leader.node, "--timeout=%ds" % PATIENCE_S)
+        wait_unschedulable(release, leader.name)
         check(not any(may_evict(release, pod) for pod in pods.values()), "a second server can be evicted")
-        release.kubectl("uncordon", *(pod.node for pod in pods.values()))
-        wait_replaced(release, [leader])
     finally:
-        release.kubectl("uncordon", "--selector", "!none")
+        release.kubectl("uncordon", leader.node)
+    wait_replaced(release, [leader])
+    check(len({pod.node for pod in release.pods().values()}) == 3, "two servers are on one node")
 
 
 def disrupt(release, discovery):
     """A step that is only too slow returns its faults, so that the others still run."""
     release.create_secrets()
-    release.apply(discovery=discovery)
+    release.apply(discovery=discovery, spread={"nodes": "DoNotSchedule"})
     release.wait_healthy()
     workload, faults = Workload(release), []
     workload.wait_progress()
@@ -141,27 +149,28 @@ def take_down(release, index):
     pod = release.server(index)
     release.kubectl("cordon", "--selector", "!none")
     release.kubectl("delete", "pod", pod.name, "--wait=false")
-    wait_for("a pending pod", lambda: release.pods().get(pod.name, pod) is not pod, every=0.1, seconds=PATIENCE_S)
+    wait_unschedulable(release, pod.name)
 
 
 def test_an_upgrade_while_one_pod_is_down(release):
     release.create_secrets("backup")
-    release.apply(image="misspelled")
-    release.apply(image="changeagent")  # no pod is ready, so there is no majority to lose
+    release.apply(image=images.MISSING)
+    release.apply(image=images.PRODUCT)  # no pod is ready, so there is no majority to lose
     release.kubectl("delete", "pods", "--all", "--wait=false")
     release.wait_healthy()
-    others, changed = [release.server(1), release.server(2)], {"podAnnotations": {"changed": "1"}}
+    others, changed = [release.server(1).uid, release.server(2).uid], {"podAnnotations": {"changed": "1"}}
     try:
         take_down(release, 0)
         error = release.helm("upgrade", values=changed, code=1)
         check("not ready: changeagent-0." in error, error)
         release.apply(backup={"enabled": True, "schedule": "0 0 29 2 *"})  # it restarts no server
         release.execute(1, "put", "written", "--key", "state")
-        check([release.server(1), release.server(2)] == others, "a second pod was deleted")
+        check([release.server(1).uid, release.server(2).uid] == others, "a second pod was deleted")
 
         force = re.search(r"--set (\S+)", release.helm("upgrade", values=changed, code=1))[1]
         release.helm("upgrade", "--set", force, values=changed)
-        wait_for("the forced upgrade to delete a pod", others[1].deleted.is_set, every=0.1, seconds=PATIENCE_S)
+        wait_for("the forced upgrade to delete a pod", lambda: others[1] not in release.uids().values(), every=0.3,
+                 seconds=PATIENCE_S)
         error = release.helm("upgrade", "--reset-then-reuse-values", values={"podLabels": {"team": "a"}}, code=1)
         check("not ready: changeagent-0, changeagent-2." in error, "the override must apply only once: %s" % error)
     finally:
@@ -170,9 +179,9 @@ def test_an_upgrade_while_one_pod_is_down(release):
 
     # An upgrade that is stuck at its first pod can be corrected.
     last = release.server(2)
-    release.apply(image="misspelled")
+    release.apply(image=images.MISSING)
     wait_replaced(release, [last])
-    release.apply(image="changeagent")
+    release.apply(image=images.PRODUCT)
     release.wait_healthy()
     check(release.execute(0, "get", "state", "--raw", "--linearizable") == "written", "the write is gone")
 
@@ -183,5 +192,8 @@ def test_disruptions_with_dns_discovery(release):
 
 def test_disruptions_with_api_discovery(release):
     disrupt(release, "kubernetes")
-    annotations = release.get("pods/" + release.server(0).name)["metadata"]["annotations"]
+    annotations = release.server(0).annotations
     check("changeagent/node-id" in annotations, "the pod did not annotate itself: %r" % annotations)
+    account = "--as=system:serviceaccount:%s:%s" % (release.namespace, release.name)
+    for request in ("get pod/changeagent-0", "patch pod/other", "delete pod/changeagent-0", "get secret/changeagent"):
+        release.kubectl("auth", "can-i", account, *request.split(), code=1)

@@ -1,8 +1,11 @@
 """A Helm release in a Kubernetes namespace of its own, which enforces the Pod Security level `restricted`."""
 import json
 import os
+import pathlib
+import re
 import subprocess
 
+import volumes
 from control_plane import run
 from kit.harness import ROOT, Failed, check, wait_for
 
@@ -10,22 +13,44 @@ CHART = os.path.join(ROOT, "deploy", "helm")
 PATIENCE_S = 180
 
 
+def from_the_manual(heading):
+    """Returns the first block of code in a section of the manual."""
+    manual = pathlib.Path(ROOT, "docs", "kubernetes.md").read_text()
+    return re.search(r"^#+ %s$.*?^```[^\n]*\n(.*?)^```" % heading, manual, re.S | re.M)[1]
+
+
+class Pod:
+    """What the API said about a pod at one moment."""
+
+    def __init__(self, manifest):
+        metadata, status = manifest["metadata"], manifest["status"]
+        self.name, self.uid, self.annotations = metadata["name"], metadata["uid"], metadata.get("annotations", {})
+        self.node, self.ip = manifest["spec"].get("nodeName"), status.get("podIP")
+        self.is_ready = any((item["type"], item["status"]) == ("Ready", "True")
+                            for item in status.get("conditions", []))
+        self.restarts = sum(container["restartCount"] for container in status.get("containerStatuses", []))
+
+
 class Release:
-    def __init__(self, kubelet, namespace):
-        self.kubelet, self.api, self.namespace, self.name = kubelet, kubelet.api, namespace, "changeagent"
+    def __init__(self, api, namespace):
+        self.api, self.namespace, self.name = api, namespace, "changeagent"
         self.dir, self.values, self.processes = self.api.dir / namespace, {}, []
         self.dir.mkdir()
         self.authority = self.dir / "ca"
         self.operator = str(self.authority / "operator.cred")
         labels = {"pod-security.kubernetes.io/" + mode: "restricted" for mode in ("enforce", "warn")}
         self.api.request("POST", "/api/v1/namespaces", {"metadata": {"name": namespace, "labels": labels}})
+        run("kubectl", "config", "set-context", "--current", "--namespace", namespace)
 
     def close(self):
         for process in self.processes:
             process.kill()
             process.wait()
         (self.dir / "objects.txt").write_text(self.kubectl("get", "all,pvc,pdb,events", "-o", "wide"))
-        self.kubectl("delete", "statefulsets,deployments,cronjobs,jobs", "--all")
+        with open(self.dir / "pods.log", "w") as log:
+            subprocess.run(["kubectl", "logs", "--selector=app", "--all-containers", "--prefix", "--tail=-1",
+                            "--ignore-errors"], stdout=log, stderr=log)
+        self.kubectl("delete", "statefulsets,deployments,cronjobs,jobs,pods", "--all", "--wait=false")
         wait_for("the pods to stop", lambda: not self.get("pods")["items"], every=1, seconds=PATIENCE_S)
 
     def say(self, text):
@@ -55,6 +80,19 @@ class Release:
         self.helm("upgrade" if self.values else "install", values={**self.values, **values})
         self.values.update(values)
 
+    def shell(self, commands, code=0):
+        """Runs commands of the manual, in a directory that has `ca` and `deploy`. As in an operator's shell, a command
+        that fails does not stop the next one. Returns all their output."""
+        if not (self.dir / "deploy").exists():
+            (self.dir / "deploy").symlink_to(os.path.dirname(CHART))
+        with open(self.dir / "shell.log", "w+") as log:
+            done = subprocess.run(["bash", "-c", commands], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log,
+                                  stderr=log, timeout=5 * PATIENCE_S)
+            log.seek(0)
+            output = log.read()
+        check(done.returncode == code, "%s\nexit code %d: %s" % (commands, done.returncode, output[-1500:]))
+        return output
+
     @property
     def endpoint(self):
         return "srv://%s.%s.svc" % (self.name, self.namespace)
@@ -64,18 +102,33 @@ class Release:
         return run("changeagent", *words, "--endpoints", endpoint or self.endpoint, "--credentials", self.operator)
 
     def execute(self, index, *words):
-        """kubectl exec NAME-INDEX -- changeagent WORDS"""
-        done = self.server(index).containers[0].execute(["changeagent", *words], PATIENCE_S)
-        check(done.returncode == 0, "changeagent %s: %d: %s" % (" ".join(words), done.returncode, done.stderr))
-        return done.stdout
+        return self.kubectl("exec", "%s-%s" % (self.name, index), "--container=changeagent", "--", "changeagent",
+                            *words)
 
     # ---- what an operator sees ----
 
     def get(self, path, group="api/v1"):
         return self.api.request("GET", "/%s/namespaces/%s/%s" % (group, self.namespace, path))
 
-    def pods(self, suffix=""):
-        return self.kubelet.pods_of(self.namespace, self.name + suffix)
+    def pods(self, app=None):
+        """The pods that are not being deleted, by name. By default, those of the servers."""
+        items = self.get("pods?labelSelector=app=" + (app or self.name))["items"]
+        return {item["metadata"]["name"]: Pod(item) for item in items if "deletionTimestamp" not in item["metadata"]}
+
+    def uids(self):
+        return {name: pod.uid for name, pod in self.pods().items()}
+
+    def volumes(self):
+        """The directory of each claim that is not being deleted, by name."""
+        return {claim["metadata"]["name"]: volumes.directory_of(self.api, claim)
+                for claim in self.get("persistentvolumeclaims")["items"]
+                if "deletionTimestamp" not in claim["metadata"]}
+
+    def wait_ready(self, app, count):
+        def ready_pods():
+            pods = list(self.pods(app).values())
+            return [pod.is_ready for pod in pods] == [True] * count and pods
+        return wait_for("%d ready pods of %s" % (count, app), ready_pods, every=1, seconds=PATIENCE_S)
 
     def server(self, index):
         return self.pods()["%s-%s" % (self.name, index)]
@@ -89,7 +142,7 @@ class Release:
         status, replicas = stateful_set["status"], stateful_set["spec"]["replicas"]
         return (status.get("observedGeneration") == stateful_set["metadata"]["generation"]
                 and all(status.get(field) == replicas for field in ("replicas", "updatedReplicas", "availableReplicas"))
-                and [pod.reported for pod in self.pods().values()] == [("Running", True)] * replicas)
+                and [pod.is_ready for pod in self.pods().values()] == [True] * replicas)
 
     def wait_healthy(self):
         """Waits until all pods are current and ready, and exactly these are the members, all of them voters."""
@@ -101,5 +154,5 @@ class Release:
                      seconds=PATIENCE_S)
         except Failed as failed:
             raise Failed("%s:\n%s" % (failed, self.execute(0, "member", "list"))) from failed
-        restarted = [name for name, pod in self.pods().items() if pod.containers[0].starts > 1]
+        restarted = [name for name, pod in self.pods().items() if pod.restarts]
         check(not restarted, "the container was restarted in %s" % restarted)

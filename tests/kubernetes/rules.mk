@@ -1,4 +1,4 @@
-# make kubernetes-test  Test the Helm chart on a real control plane. KUBERNETES_TESTS=word selects tests.
+# make kubernetes-test  Test the Helm chart on three real Kubernetes nodes. KUBERNETES_TESTS=word selects tests.
 # make kubernetes-manifest  Render scripts/kubernetes.yaml from the Helm chart.
 .PHONY: kubernetes-test kubernetes-manifest
 kubernetes-test:
