@@ -250,26 +250,34 @@ static void fail(const struct judge *judge, struct judge_check *check, uint32_t 
              (int)name.size, (const char *)name.data, judge->states[validator].reason);
 }
 
+static bool is_outage(const struct judge_validator *state)
+{
+    return state->failures >= JUDGE_FAILURES_OUTAGE;
+}
+
 /* Returns true if the validator is down for the writer of `share`. Where that lets puts pass
  * without validation, the writer's own failures are not enough: the validator must reply to nobody.
- */
+ *
+ * The data of a few writers can look like an outage. A writer that has not failed itself is
+ * therefore still asked, if a request is free. */
 static bool is_down_for(const struct judge *judge, const struct judge_share *share,
                         uint32_t validator)
 {
     const struct judge_validator *state = &judge->states[validator];
     bool accepts = judge->table.at[validator].on_failure == VALIDATOR_FAILURE_ACCEPTS;
-    return state->failures >= JUDGE_FAILURES_DOWN_FOR_ALL ||
-           (share->failures >= JUDGE_FAILURES_DOWN && (!accepts || judge_is_down(state)));
+    if (is_outage(state))
+        return share->failures > 0 || state->calls >= JUDGE_CALLS_MAX;
+    return share->failures >= JUDGE_FAILURES_DOWN && (!accepts || judge_is_down(state));
 }
 
-/* Returns true if a probe may be sent now. The probes of writers whose puts keep failing leave half
- * of the requests to the others. */
+/* Returns true if a probe that no put waits for may be sent now. Such probes leave half of the
+ * requests to the other writers. */
 static bool take_probe(struct judge_validator *state, const struct judge_share *share,
                        uint64_t now_ms)
 {
     bool keeps_failing = share->failures >= JUDGE_FAILURES_DOWN;
-    if (now_ms < share->probe_ms || state->calls >= JUDGE_CALLS_MAX / (keeps_failing ? 2 : 1) ||
-        (state->failures >= JUDGE_FAILURES_DOWN_FOR_ALL && now_ms < state->probe_ms[keeps_failing]))
+    if (now_ms < share->probe_ms || state->calls >= JUDGE_CALLS_MAX / 2 ||
+        (is_outage(state) && now_ms < state->probe_ms[keeps_failing]))
         return false;
     state->probe_ms[keeps_failing] = now_ms + JUDGE_PROBE_GAP_MS;
     return true;
@@ -308,7 +316,7 @@ static bool ask(struct judge *judge, struct judge_check *check, uint32_t validat
                                 .version = judge->version,
                                 .writer = check->writer,
                                 .validator = validator,
-                                .is_probe = is_down,
+                                .is_probe = is_down || is_outage(state),
                                 .record = bytes_span(&check->record)};
     return true;
 }
@@ -400,6 +408,8 @@ void judge_on_reply(struct judge *judge, const struct judge_call *call, enum jud
     } else if (share->failures < JUDGE_FAILURES_DOWN) {
         state->failures++;
         share->failures++;
+    } else if (!judge_is_down(state)) {
+        state->failures++;
     }
     state->failure = reply == REPLY_FAILED
                          ? (uint32_t)max_u64(call->failure, VALIDATOR_FAILURE_OTHER)
@@ -410,7 +420,7 @@ void judge_on_reply(struct judge *judge, const struct judge_call *call, enum jud
     if (reply == REPLY_FAILED)
         snprintf(state->reason, sizeof state->reason, "%.*s", (int)detail.size,
                  (const char *)detail.data);
-    if (check == NULL || call->is_probe)
+    if (check == NULL || (check->pending & bit(call->validator)) == 0)
         return;
     check->pending &= ~bit(call->validator);
     if (reply == REPLY_FAILED)

@@ -7,7 +7,7 @@
  * changes, all waiting puts are validated again. Requests are sent in http_calls.h.
  *
  * A validator may fail only on the data of one writer. Failures and requests are therefore also
- * counted for each writer, and it takes several writers to bring a validator down for all.
+ * counted for each writer, and it takes several writers to count as an outage.
  *
  * A put stays queued even after the leader has given up on it. To keep a slow validator from
  * filling the queue, each validator's share is limited. A new put is not queued if its writer and
@@ -27,7 +27,7 @@ enum {
     JUDGE_CALLS_MAX = 64,        /* the limit on concurrent requests to one validator */
     JUDGE_FAILURES_DOWN = 5,     /* consecutive failures after which a validator is down */
     /* Each writer adds at most JUDGE_FAILURES_DOWN failures, so this takes four writers. */
-    JUDGE_FAILURES_DOWN_FOR_ALL = 4 * JUDGE_FAILURES_DOWN,
+    JUDGE_FAILURES_OUTAGE = 4 * JUDGE_FAILURES_DOWN,
     JUDGE_PROBE_MS = 1000,     /* the interval between the probes of one writer */
     JUDGE_PROBE_GAP_MS = 100,  /* see `probe_ms` in struct judge_validator */
     JUDGE_FORGET_MS = 5000,    /* a writer's failures expire this long after its probe was due */
@@ -76,9 +76,10 @@ struct judge_check {
 
 struct judge_validator {
     uint32_t calls; /* requests in flight */
-    /* Consecutive failures, without those of a writer that has JUDGE_FAILURES_DOWN already. */
+    /* Consecutive failures. Once the validator is down, those of a writer that has
+     * JUDGE_FAILURES_DOWN already are not counted. */
     uint32_t failures;
-    /* While it is down for all, the earliest time of the next probe. Writers that have
+    /* During an outage, the earliest time of the next probe. Writers that have
      * JUDGE_FAILURES_DOWN failures use the second element, so that they cannot delay the others. */
     uint64_t probe_ms[2];
     size_t waiting, waiting_bytes;    /* the puts that match this validator, including copies */
@@ -105,8 +106,8 @@ struct judge_call {
     uint64_t ticket, version;
     struct judge_writer *writer; /* valid until judge_on_reply */
     uint32_t validator;          /* the validator's row number in the table */
-    /* The request only tests whether a validator that is down has recovered. No put waits for the
-     * reply. */
+    /* The request tests whether a validator that is down has recovered. Its put may already have
+     * a verdict. */
     bool is_probe;
     struct span record; /* borrowed until the next call of a judge_ function */
     /* The enum validator_failure of a failed request, if the cause is known. The caller sets it. */

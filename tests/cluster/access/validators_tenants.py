@@ -4,7 +4,7 @@ import asyncio
 import pytest
 from kit.changes import changes_of
 from kit.credentials import start_keyed_nodes
-from kit.harness import PATIENCE_S, check, has_long_form, log_of, status, wait_for, wait_leader
+from kit.harness import PATIENCE_S, check, has_long_form, status, wait_for, wait_leader
 from kit.python_library import changeagent
 from kit.validators import FragileValidator, set_validator
 
@@ -56,9 +56,6 @@ def test_the_data_of_a_tenant_does_not_keep_a_validator_down_for_others(sandbox,
             await tenants.wait_failures(tenants.counter("failed") + 1)
     asyncio.run(run())
     check({row["key"] for row in changes_of(tenants.leader)} == {"good/k"}, "a malformed put was written")
-    if bad == 1:  # only its first failures count as those of the validator
-        log = log_of(tenants.leader)
-        check(tenants.counter("up") == 1 and log.count("validator_down") == 1, log)
 
 
 def test_a_tenant_cannot_switch_off_the_validation_of_others(sandbox):

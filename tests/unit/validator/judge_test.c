@@ -269,11 +269,11 @@ static void queue_puts(uint64_t writer, uint32_t count)
 static bool is_asked(uint64_t writer, enum judge_reply answer, uint64_t now_ms)
 {
     queue_puts(writer, 1);
-    bool has_call = take_calls(now_ms) == 1;
+    bool has_call = take_calls(now_ms) == 1, has_waited = !judge_next_verdict(&judge, &verdict);
     if (has_call)
         judge_on_reply(&judge, &calls[0], answer, SPAN_TEXT(""), now_ms);
-    CHECK(judge_next_verdict(&judge, &verdict));
-    return has_call && !calls[0].is_probe;
+    CHECK(!has_waited || judge_next_verdict(&judge, &verdict));
+    return has_waited;
 }
 
 static void bring_down(uint64_t writer)
@@ -293,7 +293,7 @@ TEST(the_failures_of_one_writer_bring_a_validator_down_only_for_it)
         CHECK(!is_asked(BAD, REPLY_FAILED, probe * JUDGE_PROBE_MS));
     }
     CHECK_NUMBER(judge.states[0].failed, JUDGE_FAILURES_DOWN + 100);
-    CHECK(!judge_is_down(&judge.states[0]));
+    CHECK(is_asked(GOOD, REPLY_ACCEPTS, 100 * JUDGE_PROBE_MS));
     CHECK(is_asked(BAD, REPLY_ACCEPTS, 101 * JUDGE_PROBE_MS + JUDGE_FORGET_MS));
 }
 
@@ -305,23 +305,47 @@ TEST(a_writer_cannot_skip_a_validator_that_replies_to_others)
     CHECK(is_asked(BAD, REPLY_REFUSES, 0) && verdict.err == ERR_REJECTED);
 }
 
-TEST(after_four_writers_have_failed_not_even_a_first_put_waits)
+TEST(an_outage_is_noticed_by_a_writer_that_has_failed_before)
 {
-    add("a", "", 0);
-    for (uint64_t writer = BAD; writer < BAD + 4; writer++)
-        bring_down(writer);
-    for (uint64_t now_ms = 0; now_ms < 2000; now_ms++)
-        CHECK(!is_asked(GOOD + now_ms, REPLY_FAILED, now_ms) && verdict.err == ERR_VALIDATOR);
-    CHECK(judge.states[0].asked == JUDGE_FAILURES_DOWN_FOR_ALL + 2000 / JUDGE_PROBE_GAP_MS);
-    CHECK(!is_asked(BAD, REPLY_FAILED, 2000)); /* its probe does not delay the next one */
-    CHECK(!is_asked(GOOD, REPLY_ACCEPTS, 2000) && is_asked(GOOD, REPLY_ACCEPTS, 2000));
+    add("a", "", VALIDATOR_FAILURE_ACCEPTS);
+    bring_down(BAD);
+    CHECK(is_asked(GOOD, REPLY_ACCEPTS, 0));
+    bring_down(BAD);
+    CHECK(judge_is_down(&judge.states[0]) && !is_asked(BAD, REPLY_FAILED, 0));
 }
 
-TEST(a_validator_that_fails_once_for_each_of_many_writers_is_down_for_all)
+TEST(no_number_of_failing_writers_switches_off_the_validation_of_another)
+{
+    add("a", "", VALIDATOR_FAILURE_ACCEPTS);
+    CHECK(is_asked(GOOD, REPLY_ACCEPTS, 0));
+    for (uint64_t writer = BAD; writer < BAD + 2000; writer++)
+        CHECK(is_asked(writer, REPLY_FAILED, 0));
+    CHECK(is_asked(GOOD, REPLY_REFUSES, 0) && verdict.err == ERR_REJECTED);
+}
+
+TEST(in_an_outage_each_writer_waits_once_and_probes_are_few)
 {
     add("a", "", 0);
     for (uint64_t writer = 0; writer < 2000; writer++)
-        CHECK(is_asked(writer, REPLY_FAILED, 0) == (writer < JUDGE_FAILURES_DOWN_FOR_ALL));
+        CHECK(is_asked(writer, REPLY_FAILED, 0));
+    CHECK(calls[0].is_probe);
+    for (uint64_t writer = 0; writer < 2000; writer++)
+        CHECK(!is_asked(writer, REPLY_FAILED, JUDGE_PROBE_MS + writer));
+    CHECK(judge.states[0].asked == 2000 + 2000 / JUDGE_PROBE_GAP_MS);
+}
+
+TEST(in_an_outage_no_put_waits_for_a_free_request)
+{
+    uint32_t failed = 0;
+    add("a", "", 0);
+    for (uint64_t writer = BAD; writer < BAD + 4; writer++)
+        bring_down(writer);
+    for (uint64_t writer = GOOD; writer < GOOD + 2000; writer++)
+        queue_puts(writer, 1);
+    CHECK_NUMBER(take_calls(0), JUDGE_CALLS_MAX);
+    while (judge_next_verdict(&judge, &verdict))
+        failed += verdict.err == ERR_VALIDATOR;
+    CHECK_NUMBER(failed, 2000 - JUDGE_CALLS_MAX);
 }
 
 TEST(a_writer_with_slow_puts_holds_neither_the_requests_nor_the_verdicts_of_another)
