@@ -114,7 +114,6 @@ BEGIN
     BEGIN
         may_insert := has_table_privilege('changeagent.outbox'::regclass, 'INSERT')
             AND has_table_privilege('changeagent.skipped'::regclass, 'INSERT');
-        last_id := coalesce(changeagent.read_last_id(), changeagent.read_own_last_id());
         IF has_function_privilege('public', 'changeagent.capture'::regproc, 'EXECUTE') THEN  -- is_open
             is_trusted := changeagent.is_trusted(TG_RELID, TG_ARGV,
                 (SELECT p FROM changeagent.published AS p WHERE p.pattern = pattern));
@@ -129,6 +128,7 @@ BEGIN
         ELSIF NOT is_trusted THEN
             RAISE 'another role than the owner may have created the trigger % on %', TG_NAME, TG_RELID::regclass;
         ELSIF TG_OP = 'TRUNCATE' THEN
+            last_id := coalesce(changeagent.read_last_id(), changeagent.read_own_last_id());
             PERFORM changeagent.delete_keys(TG_RELID, key_format, tag_format, named);
             EXIT decide;
         END IF;
@@ -184,7 +184,9 @@ BEGIN
     IF may_insert IS NOT TRUE THEN
         RAISE WARNING 'this write is not published as %; see the view changeagent.tables', pattern;
         RETURN NULL;
-    ELSIF changes IS NOT NULL THEN
+    END IF;
+    last_id := coalesce(last_id, changeagent.read_last_id(), changeagent.read_own_last_id());
+    IF changes IS NOT NULL THEN
         FOREACH change SLICE 1 IN ARRAY changes LOOP
             IF changeagent.fits(change[1], change[2], change[3]) THEN
                 INSERT INTO changeagent.outbox (key, tags, delete, ctype, data)

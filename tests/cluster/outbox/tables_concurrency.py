@@ -15,6 +15,8 @@ INSERT INTO line (cart) VALUES (1), (1000), (1), (1000);
 CREATE TABLE cart (id int PRIMARY KEY, n int);
 INSERT INTO cart SELECT generate_series(1, 2000);
 CREATE TABLE visit (id serial PRIMARY KEY);
+CREATE FUNCTION last_id() RETURNS text LANGUAGE plpgsql AS $$
+    BEGIN RETURN lastval(); EXCEPTION WHEN object_not_in_prerequisite_state THEN RETURN 'undefined'; END $$;
 GRANT ALL ON ALL TABLES IN SCHEMA public TO app;
 GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO app;
 ANALYZE line, cart;
@@ -40,7 +42,6 @@ TRIGGER = "CREATE TRIGGER a AFTER DELETE OR UPDATE ON line FOR EACH ROW WHEN (ol
 REWRITES = [TRIGGER + "DELETE FROM line WHERE id = 1", TRIGGER + "UPDATE line SET cart = 2 WHERE id = 1",
             TRIGGER + "UPDATE line SET id = 0 WHERE id = 1",
             "WITH gone AS (DELETE FROM line WHERE id = 1 RETURNING id) SELECT again() FROM gone"]
-NO_ID = str(-1 << 63)
 
 
 @pytest.fixture
@@ -89,10 +90,19 @@ def test_a_write_does_not_wait_for_the_migration_of_another_table(sandbox, shop,
         app.sql("BEGIN; SET LOCAL lock_timeout = '1min'; UPDATE cart SET n = 1 WHERE id < 3")
         check(app.sql("SHOW lock_timeout; COMMIT") == "1min", "the setting has changed")
         owner.sql("ROLLBACK")
-        check(app.sql("SELECT lastval(), currval('visit_id_seq')") == ("1|1" if database == "plain" else NO_ID + "|1"),
-              "lastval() is the id of another row")
-        check(app.sql(INSERT.format(1) + "; SELECT lastval()") == "6006", "lastval() stays wrong")
-    check(shop.waiting() == 4 and shop.sql("TABLE changeagent.skipped") == "", "%d rows" % shop.waiting())
+        for later in "", "BEGIN; UPDATE cart SET n = 2 WHERE id = 1; ROLLBACK; RESET ALL; TRUNCATE line;":
+            found = app.sql(later + "SELECT last_id()")
+            check(found == ("1" if database == "plain" else "undefined"), "lastval() is " + found)
+        check(app.sql(INSERT.format(1) + "; SELECT last_id()") == "6006", "lastval() stays undefined")
+    check(shop.waiting() == 6008 and shop.sql("TABLE changeagent.skipped") == "", "%d rows" % shop.waiting())
+
+
+def test_an_update_that_publishes_nothing_leaves_the_last_sequence_alone(sandbox, shop):
+    """Otherwise, each of its rows would wait briefly for a migration of that sequence."""
+    app = connect(sandbox, shop, "shop")
+    app.sql("INSERT INTO visit DEFAULT VALUES")
+    app.sql("BEGIN; UPDATE cart SET n = n")
+    check(shop.sql("SELECT mode FROM pg_locks WHERE relation = 'visit_id_seq'::regclass") == "", "it is locked")
 
 
 @pytest.mark.parametrize("before", ["", "DISCARD SEQUENCES;", "DROP TABLE scratch;", "SELECT nextval('visit_id_seq');"])
