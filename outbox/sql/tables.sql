@@ -75,6 +75,9 @@ END $$;
 -- partition, a column, a label, or a trigger or grant that was missing for a while. It says that a comparison
 -- is due. It includes the time of a request for a repair, so that no older comparison can answer that.
 CREATE OR REPLACE VIEW changeagent.tables AS
+WITH subscribed AS (  -- early versions of PostgreSQL 13 let only a superuser read pg_subscription.oid
+    SELECT srrelid FROM pg_subscription_rel, pg_stat_subscription AS named, pg_subscription AS s
+    WHERE subid = srsubid AND s.subname = named.subname AND subenabled)
 SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfills,
     CASE WHEN columns IS NULL THEN NULL
          WHEN rel IS NULL THEN 'the table or its trigger was dropped; call changeagent.publish or unpublish'
@@ -103,8 +106,8 @@ SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfi
 FROM (TABLE changeagent.published UNION ALL SELECT (definition).* FROM changeagent.unlisted) AS p
 LEFT JOIN (SELECT trigger, (min(rel) FILTER (WHERE is_root))::regclass AS rel,
                bool_and(tgenabled IN ('A', 'O')) AS is_enabled, count(*) FILTER (WHERE is_root),
-               bool_or(tgenabled <> 'A' AND (rel IN (SELECT srrelid FROM pg_subscription_rel)
-                   OR pg_partition_root(rel) IN (SELECT srrelid FROM pg_subscription_rel))) AS misses_subscription,
+               bool_or(tgenabled <> 'A' AND tgname = trigger
+                       AND ARRAY[rel, pg_partition_root(rel)]::oid[] && ARRAY(TABLE subscribed)) AS misses_subscription,
                bool_and((SELECT relpersistence = 'p' FROM pg_class AS c WHERE c.oid = rel)) AS is_logged,
                string_agg(concat_ws('.', oid, version, pg_relation_filenode(rel)), ' ' ORDER BY oid) AS files
            FROM changeagent.triggers GROUP BY 1) AS triggers ON triggers.trigger = p.trigger,

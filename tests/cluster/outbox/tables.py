@@ -251,3 +251,14 @@ def test_a_logical_subscriber_is_told_how_to_publish_what_it_receives(sandbox, p
             replicate(statements)
             check_prices(shop, node, statements)
         check(shop.sql("TABLE changeagent.skipped") == "", shop.sql("TABLE changeagent.skipped"))
+
+
+def test_a_table_whose_rows_are_all_published_is_not_broken_by_its_subscription(sandbox):
+    with Postgres("wal_level=logical") as primary, Shop() as shop:
+        primary.sql(PRICE % 0 + "CREATE PUBLICATION prices FOR TABLE price")
+        shop.own(PRICE % 0 + PUBLISH)
+        shop.sql("CREATE SUBSCRIPTION prices CONNECTION '%s' PUBLICATION prices" % primary.place())
+        check(shop.sql("ALTER SUBSCRIPTION prices DISABLE;" + BROKEN) == "", "as after a move to a new server")
+        check("subscription" in shop.sql("ALTER SUBSCRIPTION prices ENABLE;" + BROKEN), "it misses writes")
+        trigger = shop.sql("SELECT trigger FROM changeagent.published")
+        check(shop.own("ALTER TABLE price ENABLE ALWAYS TRIGGER %s;" % trigger + BROKEN) == "", "it misses no row")
