@@ -54,7 +54,7 @@ BEGIN
             'words and columns by slashes, and use at most 256 characters: shop/{tenant}/price/{id}';
     ELSIF tag !~ format('^%s(/%1$s)*$', part) OR length(changeagent.pattern_of(tag)) > 256 THEN
         RAISE 'the tag % is not a valid template', quote_literal(tag)
-            USING HINT = 'Separate words and columns by slashes, and use at most 256 characters: {tenant}/prices';
+            USING HINT = 'Separate words and columns by slashes, and use at most 256 characters: shop/{tenant}/prices';
     END IF;
     FOR other IN SELECT t.pattern, t.rel FROM changeagent.tables AS t, changeagent.pattern_of($2) AS wanted
             WHERE t.columns IS NOT NULL AND changeagent.overlap(t.pattern, wanted)

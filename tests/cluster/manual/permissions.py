@@ -1,11 +1,12 @@
 """The certificates that the manual signs can do their jobs, and cannot change the configuration of a fleet."""
 import os
+import re
 
 from kit.commands import execute
 from kit.credentials import Node
-from kit.files import write_files
+from kit.files import read_text, write_files
 from kit.gateway import Gateway
-from kit.harness import check, tool
+from kit.harness import ROOT, check, tool
 from kit.manual import blocks
 from kit.outbox import RELAY, Postgres, Relay
 
@@ -41,6 +42,12 @@ def test_the_installed_relay_writes_only_below_its_path(sandbox):
         shop.wait_empty()
         relay.check_no_trouble()
     check_denied(node, "outbox", "put", "nginx/site.conf", "new")
+
+
+def test_the_installed_relay_may_write_the_tag_that_the_manual_suggests(sandbox):
+    tag, = re.findall("tag => '(.*?)'", read_text(ROOT, "docs/postgresql.md"))
+    node = node_with(sandbox, "docs/install.md", "client outbox")
+    node.run("outbox", "put", "shop/acme/price/7", "{}", "--tag", tag.format(tenant="acme"))
 
 
 def test_the_relay_of_the_tutorial_sees_only_its_path(sandbox):
