@@ -160,9 +160,9 @@ static enum err explain(struct call *call, CURLcode code, char reason[KUBERNETES
         return ERR_UNREACHABLE;
     }
     json_t *root = json_loadb((const char *)call->answer.data, call->answer.size, 0, NULL);
-    snprintf(
-        reason, KUBERNETES_REASON_MAX, "status %ld: %.200s%s", status, text_at(root, "message"),
-        status == 403 ? "; the service account needs permission to get, list and patch pods" : "");
+    snprintf(reason, KUBERNETES_REASON_MAX, "status %ld: %.200s%s", status,
+             text_at(root, "message"),
+             status == 403 ? "; the service account needs permission to list and patch pods" : "");
     json_decref(root);
     return status == 403 || status == 401 ? ERR_DENIED : ERR_UNREACHABLE;
 }

@@ -428,7 +428,7 @@ def test_pods_are_found_by_the_api_of_kubernetes(sandbox):
     api.write("trouble", "403")
     for name in first:
         start(name, name)
-    wait_for("the missing right in the log", lambda: "get, list and patch pods" in log_of("n1"), every=0.1)
+    wait_for("the missing right in the log", lambda: "permission to list and patch pods" in log_of("n1"), every=0.1)
     os.unlink(api.path("trouble"))
     api.write("token", "second")  # as Kubernetes renews it
     servers.wait_voters(first)
