@@ -163,4 +163,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: 51223ac0710a02b5
+# checksum: dccf05943c9fc567

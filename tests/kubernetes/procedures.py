@@ -1,5 +1,7 @@
 """The procedures of docs/kubernetes.md, with the commands of that page."""
 import re
+import shlex
+import shutil
 
 import images
 from control_plane import run
@@ -8,8 +10,9 @@ from release import PATIENCE_S, from_the_manual
 
 
 def with_variable(commands, name, value):
-    """Changes the line of the commands that an operator has to adapt."""
-    changed, count = re.subn(r"^%s=.*" % name, "%s=%s" % (name, value), commands, flags=re.M)
+    """Changes the line of the commands that an operator has to adapt. None unsets the variable."""
+    line = "unset " + name if value is None else "%s=%s" % (name, shlex.quote(value))
+    changed, count = re.subn(r"^%s=.*" % name, lambda _: line, commands, flags=re.M)
     check(count == 1, "the commands do not set %s" % name)
     return changed
 
@@ -37,11 +40,19 @@ def test_a_backup_job_and_a_restore(release):
     release.execute(0, "put", "lost", "--key", "state")
 
     restore, before = from_the_manual("Restore"), (release.uids(), release.volumes())
-    for wrong in (deleted, "", "lost+found"):
+    volume = release.volumes()["changeagent-backup"]
+    shutil.copytree(volume / backup, volume / "old" / backup)
+    (volume / "archive").mkdir()
+    for dump in ("dump", "archive/00000000000000000001.dump"):
+        release.command("dump", "--format", "binary", "--file", volume / dump)
+        (volume / dump).chmod(0o644)
+    for wrong in (".", "old", "dump", "archive", deleted, "", None, "lost+found"):
         release.shell("(%s) || exit 1" % with_variable(restore, "backup", wrong), code=1)
         check((release.uids(), release.volumes()) == before, "the backup %r deleted a pod or a volume" % wrong)
     check(state_at(release, 2) == "lost", "a wrong backup changed the data")
 
+    # An attempt that was interrupted has left its values in the release.
+    release.apply(replicas=1, restore={"claim": "changeagent-backup", "backup": deleted})
     release.shell(with_variable(restore, "backup", backup))
     release.wait_healthy()
     check(state_at(release, 2) == "saved", "the backup was not restored")
@@ -50,7 +61,7 @@ def test_a_backup_job_and_a_restore(release):
 
 
 def test_a_restore_of_a_release_with_another_name(release):
-    """It has one server, and settings that run-once must copy."""
+    """It has one server, settings that run-once must copy, and a backup whose name is special to Helm and the shell."""
     release.name = "log"
     release.create_secrets("backup")
     release.apply(replicas=1, image=images.PRODUCT, imagePullPolicy="Never", nodeSelector={"kubernetes.io/os": "linux"},
@@ -60,7 +71,9 @@ def test_a_restore_of_a_release_with_another_name(release):
     [backup] = back_up(release, "first")
     release.execute(0, "put", "lost", "--key", "state")
     check(backup in release.shell("deploy/helm/run-once --name=log log-backup verify /volume"), "it is not listed")
-    commands = with_variable(from_the_manual("Restore"), "backup", backup).replace("changeagent", "log")
+    volume, name = release.volumes()["log-backup"], "2026, week 5"
+    (volume / backup).rename(volume / name)
+    commands = with_variable(from_the_manual("Restore"), "backup", name).replace("changeagent", "log")
     release.shell(commands.replace("run-once", "run-once --name log").replace("replicas=3", "replicas=1"))
     release.wait_healthy()
     check(state_at(release, 0) == "saved", "the backup was not restored")
@@ -80,14 +93,28 @@ def test_continue_from_a_survivor(release):
              release.shell("changeagent doctor -e %s --credentials ca/operator.cred || true" % release.endpoint))
 
     commands, before = from_the_manual("Continue from a survivor"), release.volumes()
-    for wrong in ("changeagent-0", "changeagent-7"):
+    for wrong in ("changeagent-0", "changeagent-7", "changeagent2", "", None):
         release.shell("(%s) || exit 1" % with_variable(commands, "survivor", wrong), code=1)
-        check(release.volumes() == before, "the survivor %s deleted a volume" % wrong)
+        check(release.volumes() == before, "the survivor %r deleted a volume" % wrong)
 
     release.shell(commands)
     release.wait_healthy()
     check([state_at(release, index) for index in range(3)] == ["kept"] * 3, "the data of the survivor is gone")
     release.execute(0, "put", "new", "--key", "state", "--ack", "all")
+
+
+def test_a_wrong_survivor_that_has_data(release):
+    release.create_secrets()
+    release.apply(replicas=4)
+    release.wait_healthy()
+    release.execute(0, "put", "kept", "--key", "state", "--ack", "all")
+    commands, before = from_the_manual("Continue from a survivor"), release.volumes()
+    for wrong in ("changeagent-3", "changeagent-1"):
+        release.shell("(%s) || exit 1" % with_variable(commands, "survivor", wrong), code=1)
+        check(release.volumes() == before, "the survivor %s deleted a volume" % wrong)
+    release.apply(replicas=4)
+    release.wait_healthy()
+    check([state_at(release, index) for index in range(4)] == ["kept"] * 4, "the data is gone")
 
 
 def use_forwarded_ports(release):

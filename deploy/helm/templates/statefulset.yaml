@@ -23,12 +23,12 @@
             - --credentials=/etc/changeagent/{{ $name }}-0.cred
             - {{ ternary "--kubernetes=app" "--srv" $asksApi }}={{ $name }}
             - --expect={{ include "changeagent.initialMembers" . }}
-            - {{ printf "--restore-only=/backup/%s" $restore.backup | quote }}
+            - {{ printf "--restore-only=/volume/%s" $restore.backup | quote }}
             - --unless-restored
           volumeMounts:
             - {name: data, mountPath: /var/lib/changeagent}
             - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
-            - {name: backup, mountPath: /backup, readOnly: true}
+            - {name: backup, mountPath: /volume, readOnly: true} # the same path as in run-once
       {{- end }}
       containers:
         - name: changeagent
