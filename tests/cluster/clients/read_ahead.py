@@ -1,12 +1,14 @@
 """A follower reads only as far ahead as its program and its link need."""
 import os
 
+import msgpack
 import pytest
+import zmq
 from kit.backups import backup, restore_in_place
 from kit.changes import write
 from kit.consumers import places
 from kit.forks import LANGUAGES, open_driver, open_followers, take
-from kit.harness import check, wait_for
+from kit.harness import PATIENCE_MS, check, context, wait_for
 from kit.nodes import one_node, wait_level
 from kit.python_library import front_of
 from kit.slow_link import SlowLink
@@ -64,3 +66,21 @@ def test_a_follower_reads_ahead_of_a_program_that_makes_calls(sandbox, language)
     credits = [fields.get("credit", 0) for _, fields in front.faults.sent("list")]
     check(0 < credits[0] <= 64 << 10 and all(credits), "the credits are %r" % credits)
     check(all(fields.get("bytes") for _, fields in front.faults.sent("credit")), "a push was cancelled")
+
+
+def test_a_distant_follower_gets_time_for_its_credit_and_two_pages_for_its_window(sandbox):
+    """Otherwise each request ends after its first page, and the link is idle for a round trip after each."""
+    link, window = SlowLink(sandbox), 48 << 10
+    node = link.cluster([link.far_home]).nodes[0]
+    fill(node, 2000)
+    link.set(rtt_ms=700)  # TCP needs three round trips for the first page
+    with context.socket(zmq.DEALER) as socket:
+        socket.linger, socket.rcvtimeo = 0, PATIENCE_MS
+        socket.connect(node.places()["api"])
+        socket.send(msgpack.packb({"verb": "list", "req": 1, "limit": 1000, "credit": window}))
+        first = msgpack.unpackb(socket.recv())
+        socket.send(msgpack.packb({"verb": "credit", "list": 1, "bytes": first["sent"] + window}))
+        second = msgpack.unpackb(socket.recv())
+    check(first["sent"] > window, "the first put of the program would wait behind a second page")
+    check(second.get("more"), "the push has ended")
+    check(second["sent"] - first["sent"] < window, "one page fills the window")
