@@ -46,6 +46,8 @@ export class Connection {
   /** The endpoint with a numeric address; empty until the host name is resolved. */
   address = "";
   serverKey: string | undefined;
+  /** TCP has connected, and no handshake has failed. */
+  isPromising: boolean | undefined;
   #keys: Keys | undefined;
   #dealer: Dealer | undefined;
   #events: Dealer["events"] | undefined;
@@ -133,8 +135,10 @@ export class Connection {
    * libzmq could wait forever if the stream were closed before the socket. */
   async #watch(dealer: Dealer, events: Dealer["events"]): Promise<void> {
     try {
-      for await (const { type } of events)
+      for await (const { type } of events) {
+        if (type === "connect" || type === "disconnect") this.isPromising = type === "connect" && this.isPromising !== false;
         if (!dealer.closed && (type === "handshake" || type === "disconnect")) this.#setUp(type === "handshake");
+      }
     } catch {
       // The event stream was closed.
     }

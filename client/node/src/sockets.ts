@@ -113,13 +113,13 @@ export class Sockets {
     return resolveStream(stream, endpoint, this.#connections[slot]!.address);
   }
 
-  /** A client with keys and no endpoint alternates between ports 7603 and 7600 until one accepts it. When it has tried
-   * both, it stays at a port 7603 that rejects it, so that its calls fail with that reason. */
+  /** A client with keys and no endpoint alternates between ports 7603 and 7600 until one accepts it. It finishes a handshake.
+   * When it has tried both, it stays at a port 7603 that rejects it, so that its calls fail with that reason. */
   seekPort(tried = 0): void {
     if (this.keys === undefined || this.engine.cluster || this.#connections[0]!.up) return;
-    const isRejected = tried > 2 && tried % 2 === 1 && this.#connections[0]!.failures > 0;
-    this.#portTimer = setTimeout(() => this.seekPort(isRejected ? tried : tried + 1), PORT_MS << Math.min(tried, 4));
-    if (isRejected) return;
+    const { failures, isPromising } = this.#connections[0]!, stays = isPromising || (tried > 2 && tried % 2 === 1 && failures > 0);
+    this.#portTimer = setTimeout(() => this.seekPort(stays ? tried : tried + 1), PORT_MS << Math.min(tried, 4));
+    if (stays) return;
     this.engine.nodes[0] = new Node(`tcp://127.0.0.1:${tried % 2 === 0 ? 7603 : 7600}`);
     this.work();
   }

@@ -82,6 +82,7 @@ class Connection:
         self._context, self._events, self.target, self.failures = context, events, target, failures
         self.awake = True  # the socket's events must be read, because a descriptor fired or a message was sent
         self.down_ms = 0   # when the connection was found to be down; 0 if it is not down
+        self.is_promising: Optional[bool] = None  # TCP has connected, and no handshake has failed
         self._is_new = False
         self._probe: Optional[zmq.Socket[bytes]] = None
         self._fds: List[int] = []
@@ -130,11 +131,13 @@ class Connection:
             # A single frame means that KeyboardInterrupt may have lost the frame with the event type, so assume a new
             # connection.
             if event == CONNECTED or len(frames) == 1:
-                self._is_new = True
+                self._is_new, self.is_promising = True, self.is_promising is not False
                 continue
             handshake = event
             if event == SUCCEEDED:
                 self.failures = 0
+            else:
+                self.is_promising = False
         if handshake:
             self._close_probe()
             if handshake != SUCCEEDED:

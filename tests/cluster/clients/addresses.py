@@ -16,7 +16,7 @@ import pytest
 import zmq
 from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
-from kit.credentials import Authority
+from kit.credentials import Authority, start_keyed_nodes
 from kit.connections import port_of
 from kit.files import write_file
 from kit.harness import PATIENCE_S, ROOT, check, has_long_form, long_only, tool, wait_for, wait_leader
@@ -420,3 +420,14 @@ def test_a_library_with_credentials_and_no_endpoint_finds_the_port(sandbox, plai
     with changeagent.Client(credentials=authority.file("operator")) as client, client.mirror("a/") as mirror:
         mirror.wait_for(client.put("x", key="a/1").id, timeout=PATIENCE_S)
         check(mirror["a/1"] == b"x", "the mirror lacks the key")
+
+
+def test_a_library_with_credentials_and_no_endpoint_finishes_a_slow_handshake(sandbox):
+    """A tunnel leads from port 7600 to a distant node."""
+    use_own_network(sandbox)
+    need_library()
+    authority, (node,) = start_keyed_nodes(sandbox, 1)
+    BufferingProxy(node.keyed.api, 10 ** 6, port=7600, delay_s=0.4)
+    clients = Clients(sandbox, ["python", "asyncio", "node"])
+    clients.must("open", endpoints=[], credentials=authority.file("operator"))
+    clients.count()

@@ -7,13 +7,14 @@ import time
 
 
 class BufferingProxy:
-    """Takes all bytes immediately, as a tunnel does, and passes them on at `rate` bytes per second."""
+    """Takes all bytes immediately, as a tunnel does, and passes them on at `rate` bytes per second, each read
+    after `delay_s`."""
 
-    def __init__(self, endpoint: str, rate: int) -> None:
-        host, port = endpoint.removeprefix("tcp://").rsplit(":", 1)
-        self.target, self.rate, self.connections, self.passed = (host, int(port)), rate, 0, 0
-        self.first_used = math.inf
-        self.listener = socket.create_server(("127.0.0.1", 0))
+    def __init__(self, endpoint: str, rate: int, port: int = 0, delay_s: float = 0) -> None:
+        host, target_port = endpoint.removeprefix("tcp://").rsplit(":", 1)
+        self.target, self.rate, self.connections, self.passed = (host, int(target_port)), rate, 0, 0
+        self.first_used, self.delay_s = math.inf, delay_s
+        self.listener = socket.create_server(("127.0.0.1", port))
         self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -40,6 +41,7 @@ class BufferingProxy:
     def give(self, sink: socket.socket, parts: queue.Queue[bytes], client: socket.socket) -> None:
         try:
             while part := parts.get():
+                time.sleep(self.delay_s)
                 self.passed += len(part)
                 sink.sendall(part)
                 time.sleep(len(part) / self.rate)
