@@ -1,5 +1,6 @@
 """A follower reads only as far ahead as its program and its link need."""
 import os
+import time
 
 import msgpack
 import pytest
@@ -84,3 +85,24 @@ def test_a_distant_follower_gets_time_for_its_credit_and_two_pages_for_its_windo
     check(first["sent"] > window, "the first put of the program would wait behind a second page")
     check(second.get("more"), "the push has ended")
     check(second["sent"] - first["sent"] < window, "one page fills the window")
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_window_shrinks_when_the_program_becomes_too_slow_for_a_push(sandbox, language):
+    node = one_node(sandbox)
+    for _ in range(100):
+        write(node, {"data": os.urandom(300000)})
+    front = front_of(node)
+    driver = open_driver(sandbox, language, [node], {"endpoints": [front.api]})
+    driver.call("follow")
+    driver.call("skip", count=20)
+    time.sleep(1.5)  # the node ends the push
+    driver.call("put", data="")
+    requests = len(front.faults.sent("list"))
+    for _ in range(80):
+        time.sleep(0.1)
+        driver.call("skip", count=1)
+        if len(front.faults.sent("list")) > requests:
+            break
+    credits = [fields.get("credit", 0) for _, fields in front.faults.sent("list")]
+    check(max(credits[requests:], default=0) < 2 << 20, "the credits are %r" % credits)
