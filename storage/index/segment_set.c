@@ -335,6 +335,7 @@ void segment_set_release(struct segment_handle *handle)
 {
     segment_set_close_reader(handle);
     close_index(handle);
+    bytes_close(&handle->held);
 }
 
 bool segment_set_take_writer(struct segment_set *segments, struct segment *segment)

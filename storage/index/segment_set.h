@@ -36,6 +36,7 @@ struct segment_handle {
     uint64_t index_used, reader_used;  /* lru_clock when they were last used */
     uint64_t first_ts;                 /* log time of its first change; 0: not read yet */
     uint64_t costly_scan; /* identifies the last scan that gave up its lists; see filter_scan.c */
+    struct bytes held;    /* records that are kept in memory; see change_reader.h */
 };
 
 struct segment_set {
@@ -144,7 +145,8 @@ MUST_USE enum err segment_set_hash(struct segment_set *segments, uint64_t id,
 /* Closes the reader of a segment: its file cannot leave WAL mode while it is open. */
 void segment_set_close_reader(struct segment_handle *handle);
 
-/* Closes the reader and the .index file of a segment. They open again when they are needed. */
+/* Closes the reader and the .index file of a segment, and frees its held records. They are read
+ * again when they are needed. */
 void segment_set_release(struct segment_handle *handle);
 
 /* Takes the writing connection of a segment from the journal. False: there is no such segment. */

@@ -153,6 +153,7 @@ static enum err copy_value(struct copying *copying, struct span key, uint64_t id
     bytes_clear(&copying->row);
     change_row_encode(id, time.ts, hash, &change, &copying->row);
     kept.content = bytes_span(&copying->row);
+    copying->bytes += kept.content.size;
     if (!take_room(copying, kept.content.size))
         return lose(copying, kept, newest.id, ERR_NOSPACE);
     return key_tables_write(tables, KEY_PURGED_SET, &kept);
@@ -296,6 +297,7 @@ enum err past_values_copy(struct past_values *past, const struct collection *col
     SCOPED(copying) copying = {.past = past, .collection = collection, .state = state};
     copying.has_room = past_base_has_room(&past->base, &state->tables, DISK_SPACE_MARGIN_BYTES);
     copying.reader = (struct change_reader){.segments = segments, .records = &copying.records};
+    copying.reader.holder = segments->handles[0]; /* the values are copied in the order of keys */
     if (!summary->keys.exists)
         return ERR_NOT_FOUND;
     past->base.keep_below = max_u64(past->base.keep_below, summary->next_id);

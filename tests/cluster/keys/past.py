@@ -7,7 +7,7 @@ from kit.disks import sealed_files, verify
 from kit.harness import check, log_of, long_only, run_tool, wait_for, wait_leader
 from kit.keys import Model, Watcher, count_changes, expect, history, list_ids, purge, request, scan_at, trim
 from kit.members import add_node, words_to_add
-from kit.nodes import one_node, wait_level
+from kit.nodes import one_node, storage_counter, wait_level
 from kit.releases import PREVIOUS, older_programs, other_release, start_with
 from kit.retention import segments
 
@@ -76,6 +76,28 @@ def test_the_past_is_exact_across_trims_restarts_and_a_snapshot(sandbox):
     check(run_tool(node, "member", *words_to_add(newcomer), "--block", "40000")[0] == 0, "the node is not added")
     check_past(newcomer, model, rng)
     check("past_values_lost" not in log_of(node), "values were given up")
+
+
+def test_a_trim_reads_a_put_once_for_all_of_its_overwritten_keys(sandbox):
+    node, model, rng = one_node(sandbox), Model(), random.Random(2)
+    keys = ["k/%04d" % number for number in range(6000)]
+
+    def write_all(size):
+        rng.shuffle(keys)
+        for first in range(0, len(keys), 1000):
+            model.put(node, [(key, rng.randbytes(size)) for key in keys[first:first + 1000]])
+
+    write_all(400)
+    model.fill_segment(node)
+    boundary = model.put(node, [("", b"in the second segment")])
+    write_all(1)
+    wait_for("a sealed file", lambda: sealed_files(node))
+    before = storage_counter(node, "io", "rchar")
+    first_id = trim(node, len(model.changes) - boundary + 1)
+    wait_for("the deletion of a segment", lambda: len(segments(node)) == 1)
+    read = storage_counter(node, "io", "rchar") - before
+    check(read < 500e6, "the trim read %d bytes" % read)
+    check(scan_at(node, prefix="k/", id=first_id - 1)[1] == model.state(first_id - 1), "the past has changed")
 
 
 def test_a_loaded_log_has_the_same_past(sandbox):

@@ -244,6 +244,71 @@ TEST(a_time_reads_only_near_it)
     node_close(&node);
 }
 
+/* Reads the changes of the first segment in a scattered order. Returns how many were corrupt. */
+static uint64_t read_scattered(struct change_reader *reader, const struct known *known)
+{
+    uint64_t count = reader->holder->summary.next_id - 1, corrupt = 0;
+    for (uint64_t turn = 0; turn < count; turn++) {
+        uint64_t id = 1 + turn * 7919 % count;
+        struct change change;
+        struct change_time time;
+        uint8_t hash[HASH_SIZE];
+        enum err err = change_reader_read(reader, id, &change, &time, hash);
+        corrupt += err == ERR_CORRUPT;
+        CHECK(err == ERR_CORRUPT || (err == ERR_NONE && time.ts == known->ts[id] &&
+                                     memcmp(hash, known->hash[id], HASH_SIZE) == 0));
+    }
+    return corrupt;
+}
+
+TEST(a_scattered_read_costs_a_bounded_number_of_bytes_for_puts_of_any_size)
+{
+    static struct known known;
+    for (uint32_t size = 1; size <= 700; size += 1 + size / 2) {
+        const uint32_t sizes[] = {size, 0, 1, size + 1};
+        struct node node;
+        open_with(&node, sizes, COUNT_OF(sizes), 8);
+        learn(&node, &known);
+        seal_and_start(&node);
+        struct segment_handle *handle = node.segments.handles[0];
+        struct change_reader reader = {
+            .segments = &node.segments, .records = &node.buffers.records, .holder = handle};
+        CHECK_NUMBER(read_scattered(&reader, &known), 0);
+        CHECK(reader.bytes <= known.last * (CHANGE_READER_HELD_BYTES_MIN + 256));
+        CHECK(handle->held.size <= node.kit.records.size * 5 / 4);
+        node_close(&node);
+    }
+}
+
+TEST(a_corrupt_record_is_not_held_and_a_released_segment_is_read_again)
+{
+    static const uint32_t sizes[] = {200};
+    static struct known known;
+    struct node node;
+    char good[160];
+    open_with(&node, sizes, 1, 4);
+    learn(&node, &known);
+    seal_and_start(&node);
+    struct segment_handle *handle = node.segments.handles[0];
+    struct change_reader reader = {
+        .segments = &node.segments, .records = &node.buffers.records, .holder = handle};
+    CHECK_NUMBER(read_scattered(&reader, &known), 0);
+
+    char command[400];
+    snprintf(good, sizeof good, "%s.good", node.paths[0]);
+    snprintf(command, sizeof command, "cp %s %s", node.paths[0], good);
+    CHECK(system(command) == 0);
+    node_damage(node.paths[0], "record 2.");
+    CHECK_NUMBER(read_scattered(&reader, &known), 0);
+    segment_set_release(handle);
+    CHECK_NUMBER(read_scattered(&reader, &known), 200);
+
+    segment_set_release(handle); /* as a repair does */
+    CHECK(rename(good, node.paths[0]) == 0);
+    CHECK_NUMBER(read_scattered(&reader, &known), 0);
+    node_close(&node);
+}
+
 /* An .index of an earlier build has no times, nor has what was made of it. */
 TEST(a_file_without_times_is_as_good)
 {
