@@ -17,6 +17,17 @@ uint32_t maintenance_steps(uint32_t files, uint64_t taken)
     return MAINTENANCE_STEPS_MIN + (uint32_t)more;
 }
 
+/* A trim has two rows to handle for each key: its value in the segment, and the value that it
+ * replaced (past_values.h). It has one for each tag (trimmed_tags.h). */
+uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed,
+                                      const struct state_buffer *buffer)
+{
+    uint32_t cost = 2 * buffer->collection.keys.count / KEY_TABLES_STEP_ROWS +
+                    buffer->tags.count / TRIMMED_TAGS_STEP;
+    return (uint32_t)max_u64(maintenance_steps(unsealed + trimmed, buffer->bytes),
+                             trimmed > 0 ? MAINTENANCE_STEPS_MIN + 2 * cost : 0);
+}
+
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes)
 {
     segment_repair_open(&maintenance->repair, spare_bytes);

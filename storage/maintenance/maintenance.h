@@ -42,6 +42,12 @@ bool maintenance_is_urgent(uint32_t files, size_t bytes);
  * more. */
 uint32_t maintenance_steps(uint32_t files, uint64_t taken);
 
+/* The same for a flush of `buffer`, while `unsealed` files wait to be sealed and `trimmed` ones to
+ * be deleted. The work of a trim grows with the keys and tags, however small their changes are. It
+ * gets twice the steps that trimming this buffer will take, so no writer can outrun it. */
+uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed,
+                                      const struct state_buffer *buffer);
+
 struct maintenance {
     struct sealer sealer;
     struct scrub scrub;

@@ -44,6 +44,32 @@ TEST(files_that_wait_do_not_grow_without_end)
     CHECK(most_files(32 * (uint64_t)MIB) <= 4); /* sixteen of the largest items */
 }
 
+/* Each flush has `keys` new keys of `size` bytes, each with a tag of its own. A file is trimmed as
+ * soon as it is full. Returns the most files that waited to be deleted. */
+static uint64_t most_trimmed_files(uint32_t keys, uint64_t size)
+{
+    const struct state_buffer buffer = {
+        .collection.keys.count = keys, .tags.count = keys, .bytes = keys * size};
+    uint64_t file_keys = FILE_BYTES / size, written = 0, deleted = 0, steps = 0, most = 0;
+    uint64_t file_steps =
+        2 * file_keys / KEY_TABLES_STEP_ROWS + file_keys / TRIMMED_TAGS_STEP + 5 * FILE_BYTES / MIB;
+    while (written < 50 * file_keys) {
+        written += keys;
+        uint64_t files = written / file_keys - deleted;
+        most = max_u64(most, files);
+        steps = files > 0 ? steps + maintenance_steps_for_buffer(0, (uint32_t)files, &buffer) : 0;
+        deleted += min_u64(files, steps / file_steps);
+        steps %= file_steps;
+    }
+    return most;
+}
+
+TEST(no_writer_outruns_a_trim)
+{
+    for (uint64_t size = 16; size <= MIB; size *= 2)
+        CHECK(most_trimmed_files((uint32_t)min_u64(12000, 32 * MIB / size), size) <= 2);
+}
+
 /* Under full load there is always a segment to seal. */
 TEST(the_check_before_the_first_deletion_does_not_wait_for_the_sealer)
 {
