@@ -66,10 +66,13 @@ bench-gateway: all
 bench-neighbors: all
 	@/usr/bin/python3 tests/bench/neighbors_bench.py $(NEIGHBORS)
 
-# make bench-erasure  Measure puts and reads while the history is erased. ERASURE="--megabytes 20" is shorter.
-.PHONY: bench-erasure
-bench-erasure: all
-	@/usr/bin/python3 -B tests/bench/erasure_bench.py $(ERASURE)
+# make bench-large    Measure erasures, trims and other jobs among millions of keys. LARGE=--help lists the steps and options.
+$(OUT)/tests/bench/large_load: %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
+	$(LINK) $^ $(LIBS) -o $@
+
+.PHONY: bench-large
+bench-large: all $(OUT)/tests/bench/large_load
+	@/usr/bin/python3 -B tests/bench/large.py --load $(OUT)/tests/bench/large_load $(LARGE)
 
 # make bench-tables   Compare published tables with PostgreSQL's logical replication. TABLES=--help lists the rows. Needs root.
 .PHONY: bench-tables
@@ -100,5 +103,5 @@ bench-targets: all node-library
 # make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
-	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so tenants_followers validator_server rival-load libraries/puts.o \
-	libraries/follow.o libraries/follow_nats.o)
+	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so large_load tenants_followers validator_server rival-load \
+	libraries/puts.o libraries/follow.o libraries/follow_nats.o)
