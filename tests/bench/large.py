@@ -12,7 +12,7 @@ order, in which a single node checks its state.db only once, and the nodes that 
   voters   the same as `erase`, with three voters
 
 Beside a job, one client updates 1000 keys a second, and another reads 20. A row has the CPU time, the written bytes
-and the peak memory of each node, and the slowest requests of these clients. The exit code is 1 if
+and the peaks of memory and disk of each node, and the slowest requests of these clients. The exit code is 1 if
 
   - a request fails, a put beside a job takes more than 2 s, or a node uses 600 MB;
   - an erased value is left in a file;

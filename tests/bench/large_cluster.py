@@ -84,9 +84,22 @@ class Node(tool.Node):
             for link in Path(f"/proc/{pid}/fd").glob("*"):
                 with contextlib.suppress(FileNotFoundError):
                     name = os.readlink(link)
-                    if name.startswith(self.data) and name.endswith(" (deleted)") and link.is_file():
+                    if name.endswith(" (deleted)") and not name.startswith("/memfd:") and link.is_file():
                         found[link] = name.removesuffix(" (deleted)")
         return found
+
+    def all_files(self) -> dict[Path, str]:
+        """Returns the names of the files in the data directory and of the unlinked ones, by a path to open."""
+        paths = (Path(parent, name) for parent, _, names in os.walk(self.data) for name in names)
+        return {path: str(path) for path in paths} | self.unlinked_files()
+
+    def disk_bytes(self) -> int:
+        blocks = {}  # by inode, because a snapshot has hard links to the log
+        for path in self.all_files():
+            with contextlib.suppress(FileNotFoundError):
+                facts = path.stat()
+                blocks[facts.st_ino] = facts.st_blocks
+        return 512 * sum(blocks.values())
 
     def wait_written(self) -> None:
         applied = self.counter("applied_index")

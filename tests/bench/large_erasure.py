@@ -32,8 +32,7 @@ def has_mark(path: Path, mark: bytes) -> bool:
 
 
 def files_with(node: Node, mark: bytes) -> Iterator[str]:
-    """Also searches the files that are unlinked but still open."""
-    names = {path: str(path) for path in (Path(node.log), *Path(node.data).rglob("*"))} | node.unlinked_files()
+    names = node.all_files() | {Path(node.log): node.log}
     return (name for path, name in names.items() if path.is_file() and has_mark(path, mark))
 
 

@@ -29,7 +29,7 @@ class NodeMeter(threading.Thread):
 
     def __init__(self, node: Node) -> None:
         super().__init__(daemon=True)
-        self.node, self.peak_mb, self.is_over = node, 0.0, threading.Event()
+        self.node, self.peak_mb, self.disk_bytes, self.is_over = node, 0.0, 0, threading.Event()
         self.last: dict[int, tuple[float, int]] = {}  # CPU seconds and written bytes, by pid
         for pid in node.pids().values():
             Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets the peak
@@ -44,6 +44,7 @@ class NodeMeter(threading.Thread):
                 if name != "supervisor":  # its bytes include those of the children that have exited
                     self.last[pid] = process_cpu_s(pid), written_bytes(pid)
             self.peak_mb = max(self.peak_mb, peak_mb(pids.values()))
+            self.disk_bytes = max(self.disk_bytes, self.node.disk_bytes())
 
     def run(self) -> None:
         while not self.is_over.wait(SAMPLE_S):
@@ -55,7 +56,8 @@ class NodeMeter(threading.Thread):
         self.sample()
         cpu_s, written = (sum(usage[slot] for usage in self.last.values()) -
                           sum(usage[slot] for usage in self.first.values()) for slot in (0, 1))
-        return {"cpu_s": round(cpu_s, 1), "written_mb": round(written / 1e6, 1), "peak_mb": round(self.peak_mb)}
+        return {"cpu_s": round(cpu_s, 1), "written_mb": round(written / 1e6, 1), "peak_mb": round(self.peak_mb),
+                "disk_mb": round(self.disk_bytes / 1e6)}
 
 
 def commands_cpu_s() -> float:
@@ -87,8 +89,8 @@ class Row:
             self.expect(slowest_ms <= put_ms_max, f"a put took {slowest_ms} ms; the limit is {put_ms_max}")
 
     def lines(self) -> list[str]:
-        nodes = ["%s: %.1f s of CPU, %.0f MB written, peak %d MB" % (name, *node.values())
-                 for name, node in self.nodes.items()]
+        nodes = ["%s: %.1f s of CPU, %.0f MB written, peaks of %d MB of memory and %d MB of disk" % (
+            name, *node.values()) for name, node in self.nodes.items()]
         clients = ["%s: %d keys, slowest %d ms, %d failed" % (request, got["keys"], got["slowest_ms"], got["failed"])
                    for request, got in self.clients.items()]
         return nodes + ["; ".join(clients)] * bool(clients) + self.notes + ["MISSED: " + text for text in self.missed]
