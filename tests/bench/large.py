@@ -51,7 +51,7 @@ def parse_flags() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("keys", type=count, nargs="?", default="1m", help="such as 100k or 10m; default 1m")
     parser.add_argument("steps", nargs="*", help="default: all; `fill` only inserts the keys")
-    parser.add_argument("--dir", type=absolute, help="keep the data here, for later runs")
+    parser.add_argument("--dir", type=absolute, help="keep the data here, for later runs; may be a copy")
     parser.add_argument("--bin", type=absolute, default=harness.tool.BIN, help="the programs of another release")
     parser.add_argument("--order", choices=("random", "time"), default="random", help="UUIDs of version 4, or 7")
     parser.add_argument("--seconds", type=int, default=600, help="of the step bulk; default 600")

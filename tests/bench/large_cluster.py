@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from table import harness
+from kit.commands import execute
 
 tool = harness.tool
 JOB_S = 3600  # no job may take longer
@@ -48,6 +49,9 @@ class Node(tool.Node):
     def is_ready(self) -> bool:
         harness.check(self.launched.poll() is None, f"{self.name} has exited; see {self.log}")
         return bool(harness.probe_status(self).get("ready"))
+
+    def is_outside(self) -> bool:
+        return "copied or restored" in harness.probe_status(self).get("waits_for", "")
 
     def start_and_wait(self) -> None:
         self.launch()
@@ -115,9 +119,20 @@ class Cluster:
 
     def open(self) -> None:
         """Starts n1, and undoes what an earlier run has left: its ports and its settings."""
-        self.first.start_and_wait()
+        self.first.launch()
+        wait_for("n1 to start", lambda: self.first.is_ready() or self.first.is_outside())
+        if not self.first.is_ready():
+            self.continue_from_copy()
         self.run("member", "set", "n1", "peer=" + self.first.peer, "api=" + self.first.api)
         self.set_retention(**DEFAULTS)
+
+    def continue_from_copy(self) -> None:
+        """A node does not vote on a copy of its data directory until it is forced to."""
+        print("n1 is not a voter, as in a copied directory; running `node force-new-cluster`", flush=True)
+        self.first.stop()
+        execute(os.path.join(tool.BIN, "changeagent"), "node", "force-new-cluster", "--data", self.first.data, "--yes",
+                code=0)
+        self.first.start_and_wait()
 
     def close(self) -> None:
         for client in self.clients:
