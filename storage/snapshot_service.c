@@ -175,8 +175,7 @@ static enum err fill_part(struct snapshot_service *service, struct snapshot_dir 
     part->size = snapshot_dir->size;
     part->data = bytes_span(&service->slice);
     part->hash = digest_span(digest);
-    if (request->offset + service->slice.size == snapshot_dir->size)
-        snapshot_was_read(&service->snapshot, now_ms);
+    snapshot_was_read(&service->snapshot, request->offset + service->slice.size, now_ms);
     service->snapshot.bytes += service->slice.size;
     return ERR_NONE;
 }
@@ -190,9 +189,9 @@ enum err snapshot_service_read(struct snapshot_service *service, uint32_t neighb
     struct digest digest;
     const struct segment_set *segments = service->segments;
     const struct state_writer *writer = service->writer;
-    const struct snapshot_limits limits = {segments->applied,
-                                           segments->count > 0 ? segments->handles[0]->first : 0,
-                                           writer->written, request->least_index};
+    const struct snapshot_limits limits = {
+        segments->applied, segments->count > 0 ? segments->handles[0]->first : 0, writer->written,
+        request->least_index, writer->buffer.at.keep_index};
     enum err err = writer->lost ? ERR_BEHIND : check_segments(service);
     if (err == ERR_NONE && request->id.size == 0 && has_damage(segments))
         err = ERR_CORRUPT; /* until it is repaired */

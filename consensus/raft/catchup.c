@@ -99,8 +99,8 @@ void catchup_begin_state(struct raft *raft, uint32_t slot)
 
 bool catchup_is_cheaper(const struct raft *raft, const struct peer *peer)
 {
-    if (peer->snapshot_too_old || peer->probing || peer->next >= raft->log.held ||
-        peer->next > raft->log.last || outgrows_snapshot(raft))
+    if (peer->snapshot_too_old || peer->is_replaying || peer->probing ||
+        peer->next >= raft->log.held || peer->next > raft->log.last || outgrows_snapshot(raft))
         return false;
     /* A snapshot would end at the applied index of this node. */
     uint64_t brings = raft->applied > peer->next ? raft->applied - peer->next : 0;
@@ -291,6 +291,7 @@ static void on_installed(struct raft *raft, struct peer *peer)
 {
     uint64_t index = peer->catchup.index;
     peer->snapshot_too_old = peer->catchup.received == 0; /* storage has only an old snapshot */
+    peer->is_replaying = true;
     peer->catchup = (struct catchup){0};
     peer->rewound_round = raft->round;
     peers_rewind(peer, index < raft->log.last ? index + 1 : raft->log.last + 1);

@@ -29,7 +29,8 @@ void catchup_begin(struct raft *raft, uint32_t slot, const char *why);
 /* The peer has lost its state, but not its log: entries and acknowledgements go on meanwhile. */
 void catchup_begin_state(struct raft *raft, uint32_t slot);
 
-/* True if the peer lacks so much that a snapshot is cheaper than entries. */
+/* True if the peer lacks so much that a snapshot is cheaper than entries. Never after a snapshot.
+ */
 bool catchup_is_cheaper(const struct raft *raft, const struct peer *peer);
 
 void catchup_flush(struct raft *raft); /* requests the next slices from storage */

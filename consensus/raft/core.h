@@ -27,6 +27,7 @@ enum {
     RAFT_CUT_MS = 1000,            /* between two questions whether the log can be cut */
     RAFT_FEATURES_MS = 1000,       /* how old the report of a feature level can be */
     RAFT_LIVE_MS = 10000,          /* a peer that is silent for longer does not hold up a cut */
+    RAFT_STALLED_MS = 300000,      /* without progress for longer, peer_records limits a peer */
     RAFT_HINT_MIN_MS = 10,         /* election timeout after the link to the leader broke */
     RAFT_HINT_MAX_MS = 50,
     RAFT_URGENT_PROBES = 6, /* further election timeouts after that which are short */

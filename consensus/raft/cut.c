@@ -14,21 +14,59 @@ static uint64_t reached(const struct peer *peer)
     return snapshot && peer->catchup.index > peer->match ? peer->catchup.index : peer->match;
 }
 
+static bool is_stalled(const struct raft *raft, const struct peer *peer)
+{
+    return raft->now_ms >= peer->progress.made_ms + RAFT_STALLED_MS;
+}
+
+/* Bytes that arrive a second time are no progress, and neither are entries that arrive more slowly
+ * than new ones are written. A stalled peer starts afresh from its present lag. */
+static void note_progress(const struct raft *raft, struct peer *peer)
+{
+    struct progress *best = &peer->progress;
+    uint64_t index = reached(peer), lag = raft->log.last - index, bytes = peer->catchup.received;
+    if (index > peer->match) {
+        if (index > best->snapshot_index || bytes > best->snapshot_bytes)
+            *best = (struct progress){index, bytes, UINT64_MAX, raft->now_ms};
+    } else if (lag < best->lag || lag == 0) {
+        best->lag = lag;
+        best->made_ms = raft->now_ms;
+    } else if (is_stalled(raft, peer)) {
+        best->lag = lag;
+    }
+}
+
+/* A peer may be silent while it installs a snapshot. On a low disk, writers come first. */
+static uint64_t needed_by(const struct raft *raft, const struct peer *peer, bool is_live)
+{
+    uint64_t snapshot_index = peer->progress.snapshot_index;
+    bool is_awaited = is_live || snapshot_index > peer->match;
+    if (!is_awaited || is_stalled(raft, peer) || raft->disk != DISK_ENOUGH)
+        return UINT64_MAX;
+    return max_u64(peer->match, snapshot_index);
+}
+
 /* How far the peers are: those that reply, and those that are down. A peer that has not replied in
  * this term counts from 0. */
-static void measure_progress(const struct raft *raft, struct message_may_cut *request)
+static void measure_progress(struct raft *raft, struct message_may_cut *request)
 {
     request->live_index = raft->stored;
     request->down_index = raft->log.last;
+    uint64_t needed = raft->log.last;
     for (uint32_t i = 0; i < raft->peers.count; i++) {
-        const struct peer *peer = &raft->peers.at[i];
+        struct peer *peer = &raft->peers.at[i];
         if (peer->member < 0)
             continue;
-        if (raft->now_ms < peer->heard_ms + RAFT_LIVE_MS)
+        bool is_live = raft->now_ms < peer->heard_ms + RAFT_LIVE_MS;
+        if (is_live) {
+            note_progress(raft, peer);
             request->live_index = min_u64(request->live_index, reached(peer));
-        else
+        } else {
             request->down_index = min_u64(request->down_index, reached(peer));
+        }
+        needed = min_u64(needed, needed_by(raft, peer, is_live));
     }
+    request->needed_entries = raft->log.last - needed;
 }
 
 /* One cut at a time: storage decides the next one after it has applied the last one. */

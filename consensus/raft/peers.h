@@ -42,6 +42,13 @@ struct throttle {
     uint64_t credited_ms, until_ms;
 };
 
+/* The best that the peer has achieved in catching up. Only a better result is progress (cut.h). */
+struct progress {
+    uint64_t snapshot_index, snapshot_bytes; /* the newest snapshot, and how much of it arrived */
+    uint64_t lag;                            /* the fewest entries that it has lacked since then */
+    uint64_t made_ms;                        /* when it last made progress */
+};
+
 struct peer {
     uint8_t key[RAFT_KEY_SIZE];
     char endpoint[RAFT_ENDPOINT_MAX];              /* of a member: that in the configuration */
@@ -107,7 +114,9 @@ struct peer {
     /* The first and the last of the consecutive reads for it that met corruption; 0: none. */
     uint64_t corrupt_since_ms, corrupt_ms;
     struct catchup catchup;
+    struct progress progress;
     bool snapshot_too_old; /* the last one had nothing new, or no room: entries are sent */
+    bool is_replaying;     /* it has installed one, and receives the entries after it from disk */
     struct bytes scratch;
 };
 

@@ -73,6 +73,7 @@ static void on_match(struct raft *raft, struct peer *peer, const struct message_
     }
     if (reply->round > peer->rewound_round)
         peer->probing = false;
+    peer->is_replaying = peer->is_replaying && peer->match + 1 < raft->log.held;
     if (peer->next <= peer->match)
         peer->next = peer->match + 1;
     membership_acked(raft, peer);

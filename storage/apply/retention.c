@@ -39,13 +39,17 @@ static uint64_t first_by_bytes(const struct retention_facts *facts)
 }
 
 /* The first log entry to keep for other servers. One that lacks more than the limit gets a snapshot
- * instead. For one that does not respond, entries are kept only while the log is not too large. */
+ * instead, unless it is catching up. That exception, and keeping entries for one that does not
+ * respond, end when the log is too large. */
 static uint64_t keep_index_for_servers(const struct retention_facts *facts)
 {
     uint64_t limit = facts->settings->peer_records;
     uint64_t oldest = facts->last_index > limit ? facts->last_index - limit : 0;
     uint64_t keep = max_u64(facts->live_index, oldest);
-    return is_too_large(facts) ? keep : min_u64(keep, max_u64(facts->down_index, oldest));
+    if (is_too_large(facts))
+        return keep;
+    keep = min_u64(keep, facts->last_index - facts->needed_entries);
+    return min_u64(keep, max_u64(facts->down_index, oldest));
 }
 
 /* True if this cut removes a segment that the last one kept. */

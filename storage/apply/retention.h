@@ -46,6 +46,7 @@ struct retention_facts {
     uint64_t last_index;        /* of the log, as reported by consensus */
     uint64_t live_index;        /* all servers that respond have the log up to here */
     uint64_t down_index;        /* the same for those that do not respond, as far as is known */
+    uint64_t needed_entries;    /* the newest entries, which servers need in order to catch up */
     const struct retention_segment *segments; /* oldest first */
     uint32_t segment_count;
     uint64_t bytes; /* of the whole log on this disk */

@@ -152,6 +152,7 @@ enum err retention_plan_cut(struct segment_set *segments, struct retention_tags 
         .last_index = request->last_index,
         .live_index = request->live_index,
         .down_index = request->down_index,
+        .needed_entries = request->needed_entries,
     };
     enum err read_err = find_kept(segments, tags, at, &now, &facts);
     struct retention_segment *sizes = bytes_zeroed(segments->count + 1, sizeof *sizes);

@@ -223,6 +223,8 @@ static enum err complete(struct snapshot *snapshot, uint64_t now_ms)
     manifest_close(&snapshot->manifest);
     TRY(snapshot_dir_open(&snapshot->ready, snapshot->directory));
     snapshot->phase = SNAPSHOT_READY;
+    snapshot->used_ms = snapshot->advanced_ms = now_ms;
+    snapshot->read_end = 0;
     snapshot->made++;
     log_info("snapshot_made", kv_u64("index", snapshot->ready.manifest.index),
              kv_u64("files", snapshot->ready.manifest.count), kv_u64("bytes", snapshot->ready.size),
@@ -335,8 +337,9 @@ static bool is_fresh(const struct snapshot *snapshot, const struct snapshot_limi
     uint64_t index = snapshot->ready.manifest.index;
     if (index < limits->min_index)
         return false;
-    return index >= limits->first_index && (limits->applied < index + SNAPSHOT_LAG_MAX ||
-                                            now_ms < snapshot->used_ms + SNAPSHOT_IN_USE_MS);
+    bool is_recent = index >= limits->keep_index && limits->applied < index + SNAPSHOT_LAG_MAX;
+    return index >= limits->first_index &&
+           (is_recent || now_ms < snapshot->used_ms + SNAPSHOT_IN_USE_MS);
 }
 
 static bool has_id(const struct snapshot *snapshot, struct span id)
@@ -385,8 +388,21 @@ enum err snapshot_drop(struct snapshot *snapshot)
     return generation_remove(snapshot->directory);
 }
 
-void snapshot_was_read(struct snapshot *snapshot, uint64_t now_ms)
+void snapshot_was_read(struct snapshot *snapshot, uint64_t end, uint64_t now_ms)
 {
     uint64_t ago_ms = SNAPSHOT_IN_USE_MS - SNAPSHOT_READ_MS;
-    snapshot->used_ms = now_ms > ago_ms ? now_ms - ago_ms : 1;
+    if (end > snapshot->read_end)
+        snapshot->advanced_ms = now_ms;
+    snapshot->read_end = max_u64(snapshot->read_end, end);
+    if (end == snapshot->ready.size)
+        snapshot->used_ms = now_ms > ago_ms ? now_ms - ago_ms : 1;
+}
+
+uint64_t snapshot_end_index(const struct snapshot *snapshot, uint64_t written, uint64_t now_ms)
+{
+    if (snapshot->phase != SNAPSHOT_READY)
+        return snapshot->phase > SNAPSHOT_STATE ? snapshot->manifest.index : written;
+    uint64_t wait_ms =
+        snapshot->read_end < snapshot->ready.size ? SNAPSHOT_IN_USE_MS : SNAPSHOT_READ_MS;
+    return now_ms < snapshot->advanced_ms + wait_ms ? snapshot->ready.manifest.index : written;
 }

@@ -39,7 +39,8 @@ struct snapshot {
     bool is_disk_low;     /* the owner keeps this up to date */
     enum snapshot_phase phase;
     uint64_t begun_ms, used_ms, not_before_ms;
-    enum err failed; /* why the last one could not be made */
+    uint64_t read_end, advanced_ms; /* how far the first reader has come, and when */
+    enum err failed;                /* why the last one could not be made */
     struct store_copy copy;
     struct manifest manifest;
     uint64_t next_row;      /* log index of the next row to copy */
@@ -73,6 +74,7 @@ struct snapshot_limits {
     uint64_t first_index; /* first entry of the log */
     uint64_t written;     /* last entry in state.db */
     uint64_t min_index;   /* last entry of the snapshot, at least; chosen by the reader */
+    uint64_t keep_index;  /* earlier entries may be trimmed at any time */
 };
 
 /* Lends the snapshot `id`; with an empty id the present one, which is made if there is none or it
@@ -86,7 +88,13 @@ MUST_USE enum err snapshot_get(struct snapshot *snapshot, struct span id,
 /* Removes the snapshot, also an unfinished one. ERR_IO. */
 MUST_USE enum err snapshot_drop(struct snapshot *snapshot);
 
-/* The last slice was read: a newer snapshot may replace this one soon. */
-void snapshot_was_read(struct snapshot *snapshot, uint64_t now_ms);
+/* A slice that ends at offset `end` was read. After the last one, a newer snapshot may replace this
+ * one soon. */
+void snapshot_was_read(struct snapshot *snapshot, uint64_t end, uint64_t now_ms);
+
+/* Returns the log index from which a server would continue after a snapshot of this node: the end
+ * of the one that is being made or read for the first time, and otherwise `written`, the last entry
+ * in state.db. The leader keeps the log from there on (I17). */
+uint64_t snapshot_end_index(const struct snapshot *snapshot, uint64_t written, uint64_t now_ms);
 
 #endif

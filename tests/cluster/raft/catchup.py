@@ -7,8 +7,9 @@ import subprocess
 from kit.backups import backup
 from kit.harness import (PATIENCE_S, Failed, ask_until, check, dump, has_long_form, log_of, probe_status,
                          put_until_done, status, tool, wait_for, wait_leader)
-from kit.nodes import counter, kill_process, wait_caught_up as wait_level
-from kit.retention import check_truncated, configure, put_large
+from kit.members import make_node
+from kit.nodes import Paused, counter, kill_process, wait_caught_up as wait_level
+from kit.retention import check_truncated, configure, put_large, wait_first_id, wait_kept
 
 
 def fill(sandbox, nodes, megabytes, clients=4):
@@ -112,6 +113,32 @@ def test_who_needs_what_was_cut_gets_a_snapshot(sandbox):
     for node in cluster.nodes:
         page = ask_until(node.places()["api"], "list", "list_is", since=last - 3, limit=10)
         check(len(page["changes"]) == 3, "%s does not show its newest changes" % node.name)
+
+
+def test_a_new_node_needs_one_snapshot_however_much_is_written_meanwhile(sandbox):
+    cluster = sandbox.cluster(1, extra={"consensus": {"catchup_rate": 1, "catchup_entries": 300}})
+    leader = wait_leader(cluster.nodes)
+    api = leader.places()["api"]
+    configure(api, {"retention.min_records": 1, "retention.peer_records": 1000})
+    put_large(api, 19)
+    wait_for("a file to go", lambda: counter(leader, "storage", "segments_cut") > 0, every=0.05)
+    load = sandbox.load([leader], rate=100)  # the rate is limited only while clients write
+    load.wait_progress()
+    replica = make_node(cluster, "remote", leader, {"node": {"role": "replica"}})
+    replica.start()
+    wait_for("the transfer", lambda: "event=snapshot_begun" in log_of(replica), every=0.02)
+    with Paused([replica.processes()["storage"]]):
+        load.stop()
+        put_large(api, 18)  # fills the file in which the snapshot ends
+        sandbox.load([leader], clients=8, count=150).wait(PATIENCE_S)
+        last_id = status(leader)["last_id"]
+        wait_first_id([leader], lambda first: first > last_id - 50, "a trim")
+        wait_kept([leader])
+        check("event=snapshot_installed" not in log_of(replica), "the transfer was too fast for this test")
+    wait_installed(replica)
+    wait_level(cluster.nodes)
+    check(counter(leader, "consensus", "catchups") == 1, "more than one snapshot")
+    wait_for("the release of the file", lambda: counter(leader, "storage", "segments_cut") > 1, every=0.05)
 
 
 def inspect(directory):

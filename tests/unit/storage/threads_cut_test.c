@@ -2,6 +2,7 @@
  * rules; the apply and state threads on real files. */
 #include "tests/kit/threads_kit.h"
 #include "protocol/wire.h"
+#include "storage/apply/retention.h"
 #include "tests/kit/test.h"
 
 #include <stdint.h>
@@ -154,6 +155,31 @@ TEST(what_is_cut_is_gone_for_readers_at_once_and_from_the_disk_when_it_may)
     KIT_WAIT(&threads, threads.fed_index == kit.last);
     CHECK(threads.fed.first_id == 5001);
     expect_page(&threads, (struct message_read){.since = 4997}, "t3", 1, false);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+}
+
+/* A snapshot ends at the last flush, and a server that joins later continues from there. */
+TEST(a_trim_keeps_the_entries_after_the_last_flush)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    struct retention_cut decided;
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    furnish(&threads, &kit);
+    keep(&threads, &kit, 10);
+    cut(&threads, &kit, kit.last);
+    CHECK(retention_decode(bytes_span(&threads.cut_body), &decided) == ERR_NONE);
+    char path[256];
+    SCOPED(state) state = {0};
+    struct apply_mark flushed;
+    snprintf(path, sizeof path, "%s/state.db", threads.directory);
+    CHECK(state_open_reader(&state, path) == ERR_NONE);
+    CHECK(state_read_mark(&state, &flushed) == ERR_NONE);
+    CHECK(decided.keep_index >= 4000 && decided.keep_index <= flushed.index);
+    state_close(&state);
     kit_stop(&threads);
     kit_close(&kit);
     kit_threads_close(&threads);

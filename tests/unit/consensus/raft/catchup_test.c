@@ -390,6 +390,31 @@ TEST(who_lost_its_state_gets_a_snapshot_and_entries)
     kit_close(&kit);
 }
 
+/* The log was trimmed up to the snapshot, so the entries written since are most of it. */
+TEST(after_a_snapshot_entries_are_sent_until_the_peer_has_caught_up)
+{
+    struct kit kit;
+    begin(&kit, CATCHUP_SLICE_BYTES);
+    struct peer *peer = &kit.raft->peers.at[SLOT_3];
+    take_installed(&kit);
+    kit_propose(&kit, 1000, 10, ENTRY_DATA);
+    kit.raft->catchup_entries = 400;
+    for (int round = 0; round < 2; round++) {
+        uint64_t held = kit.raft->log.held, applied = kit.raft->applied;
+        catchup_link_down(kit.raft, peer);
+        kit.raft->log.held = 900;
+        kit.raft->applied = kit.raft->log.last;
+        peer->probing = false;
+        CHECK(catchup_is_cheaper(kit.raft, peer) == (round == 1));
+        kit.raft->log.held = held;
+        kit.raft->applied = applied;
+        kit_acknowledge(&kit, SLOT_3, 52); /* the rest is in the leader's memory */
+        kit_flush(&kit);
+        peer->next = 53;
+    }
+    kit_close(&kit);
+}
+
 /* Storage may offer a snapshot it made earlier, and the peer may be past it: sent for the saving,
  * it would be sent for ever. */
 TEST(a_snapshot_that_brought_nothing_is_not_tried_again)

@@ -113,6 +113,94 @@ TEST(who_gets_a_snapshot_keeps_the_log_behind_its_end)
     kit_close(&kit);
 }
 
+/* Logs `count` entries, and lets `ms` pass, in which SLOT_3 replies that it has the log up to
+ * `match`. Returns the log index from which the leader then keeps entries without a limit. */
+static uint64_t kept_after(struct kit *kit, uint32_t count, uint64_t match, uint64_t ms)
+{
+    struct message_may_cut ask = {0};
+    if (count > 0) {
+        kit_propose(kit, count, 10, ENTRY_DATA);
+        kit_flush(kit);
+        kit_stored(kit, LIFE, 2);
+    }
+    for (uint64_t passed = 0; passed < ms; passed += RAFT_CUT_MS) {
+        kit_acknowledge(kit, SLOT_3, match);
+        CHECK(wait_for_ask(kit, RAFT_CUT_MS, &ask));
+    }
+    return ask.last_index - ask.needed_entries;
+}
+
+enum { ALMOST_STALLED_MS = RAFT_STALLED_MS - 5 * RAFT_CUT_MS, REST_MS = 10 * RAFT_CUT_MS };
+
+/* Describes a transfer to SLOT_3, for which no slice is due. */
+static void set_transfer(struct kit *kit, uint64_t index, uint64_t received)
+{
+    kit->raft->peers.at[SLOT_3].catchup = (struct catchup){.running = true,
+                                                           .index = index,
+                                                           .size = 1000,
+                                                           .received = received,
+                                                           .not_before_ms = UINT64_MAX};
+}
+
+TEST(a_transfer_keeps_the_log_only_while_new_bytes_arrive)
+{
+    struct kit kit;
+    lead(&kit);
+    CHECK_NUMBER(kept_after(&kit, 8, 2, REST_MS), 2);
+    for (uint64_t received = 0; received <= 200; received += 100) {
+        set_transfer(&kit, 4, received);
+        CHECK_NUMBER(kept_after(&kit, 0, 2, ALMOST_STALLED_MS), 4);
+    }
+    set_transfer(&kit, 4, 0); /* it starts again, and comes no further */
+    CHECK_NUMBER(kept_after(&kit, 0, 2, RAFT_CUT_MS), 4);
+    set_transfer(&kit, 4, 200);
+    CHECK_NUMBER(kept_after(&kit, 0, 2, REST_MS), 10);
+    set_transfer(&kit, 7, 0); /* a newer snapshot */
+    CHECK_NUMBER(kept_after(&kit, 0, 2, REST_MS), 7);
+    kit_close(&kit);
+}
+
+TEST(a_silent_peer_keeps_the_log_only_while_it_may_be_installing_a_snapshot)
+{
+    struct kit kit;
+    struct message_may_cut ask;
+    lead(&kit);
+    CHECK_NUMBER(kept_after(&kit, 8, 2, REST_MS), 2);
+    CHECK(wait_for_ask(&kit, RAFT_LIVE_MS + RAFT_CUT_MS, &ask) && ask.needed_entries == 0);
+    set_transfer(&kit, 4, 1000);
+    CHECK_NUMBER(kept_after(&kit, 0, 2, RAFT_CUT_MS), 4);
+    CHECK(wait_for_ask(&kit, ALMOST_STALLED_MS, &ask) && ask.needed_entries == 6);
+    CHECK(wait_for_ask(&kit, REST_MS, &ask) && ask.needed_entries == 0);
+    kit_close(&kit);
+}
+
+TEST(a_peer_that_receives_entries_keeps_the_log_only_while_it_gains)
+{
+    struct kit kit;
+    lead(&kit);
+    CHECK_NUMBER(kept_after(&kit, 18, 2, ALMOST_STALLED_MS), 2);
+    CHECK_NUMBER(kept_after(&kit, 1, 4, ALMOST_STALLED_MS), 4);
+    CHECK_NUMBER(kept_after(&kit, 3, 6, REST_MS), 24); /* slower than the writers */
+    CHECK_NUMBER(kept_after(&kit, 0, 6, 2 * RAFT_STALLED_MS), 24);
+    CHECK_NUMBER(kept_after(&kit, 0, 7, REST_MS), 7);
+    struct message disk = {.type = MESSAGE_DISK_IS, .disk_is = {DISK_LOW, 100 << 20}};
+    kit_tell(&kit, INPUT_DISK, &disk);
+    CHECK_NUMBER(kept_after(&kit, 0, 7, REST_MS), 24);
+    kit_close(&kit);
+}
+
+TEST(a_new_leader_keeps_the_log_for_a_peer_whose_position_it_does_not_know_yet)
+{
+    struct kit kit;
+    struct message_may_cut ask;
+    kit_lead(&kit);
+    kit_flush(&kit);
+    kit_stored(&kit, LIFE, 2);
+    kit_acknowledge(&kit, SLOT_2, 2);
+    CHECK(wait_for_ask(&kit, 2 * RAFT_CUT_MS, &ask) && ask.needed_entries == ask.last_index);
+    kit_close(&kit);
+}
+
 TEST(one_cut_at_a_time_and_none_while_leadership_moves)
 {
     struct kit kit;

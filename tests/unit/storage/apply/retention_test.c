@@ -202,6 +202,19 @@ TEST(what_a_server_lacks_stays_within_its_limit)
     CHECK(keep_of(&log) == 9000);
 }
 
+TEST(a_server_that_catches_up_keeps_its_entries_until_the_log_is_too_large)
+{
+    struct log log;
+    make(&log)->settings.min_records = 1;
+    log.facts.live_index = 10;
+    log.facts.needed_entries = 9990;
+    CHECK_NUMBER(keep_of(&log), 10);
+    log.settings.max_bytes = 10000;
+    CHECK_NUMBER(keep_of(&log), 10);
+    log.settings.max_bytes = 9999;
+    CHECK_NUMBER(keep_of(&log), 5000);
+}
+
 /* Ids may be hidden long before the files can go; when they can, that is worth an entry. */
 TEST(a_file_that_can_go_now_is_worth_an_entry)
 {

@@ -50,13 +50,41 @@ static void sender_close(struct sender *sender)
 static enum err make(struct sender *sender, struct snapshot_dir **ready)
 {
     uint64_t last = sender->late.written;
-    const struct snapshot_limits place = {last, 1, last, 0};
+    const struct snapshot_limits place = {last, 1, last, 0, 0};
     enum err err = snapshot_get(&sender->snapshot, SPAN(NULL, 0), &place, 1, ready);
     CHECK(err == ERR_NOT_READY);
     for (err = ERR_NONE; err == ERR_NONE && snapshot_due(&sender->snapshot, 1);)
         err = snapshot_step(&sender->snapshot, &sender->late, &sender->node.segments, 1);
     TRY(err);
     return snapshot_get(&sender->snapshot, SPAN(NULL, 0), &place, 1, ready);
+}
+
+TEST(a_snapshot_that_took_long_is_used_and_keeps_the_log_while_its_reader_advances)
+{
+    struct sender sender;
+    struct snapshot *snapshot = &sender.snapshot;
+    struct snapshot_dir *ready;
+    sender_open(&sender);
+    const uint64_t end = sender.late.written, later = end + 2 * SNAPSHOT_LAG_MAX;
+    struct snapshot_limits limits = {.applied = end, .first_index = 1, .written = end};
+    uint64_t now = 1;
+    CHECK(snapshot_get(snapshot, SPAN(NULL, 0), &limits, now, &ready) == ERR_NOT_READY);
+    while (snapshot->phase != SNAPSHOT_READY) {
+        now += SNAPSHOT_KEPT_MS;
+        CHECK(snapshot_step(snapshot, &sender.late, &sender.node.segments, now) == ERR_NONE);
+        bool is_copying = snapshot->phase == SNAPSHOT_STATE;
+        CHECK_NUMBER(snapshot_end_index(snapshot, later, now), is_copying ? later : end);
+    }
+    limits.applied = limits.written = later;
+    CHECK(!snapshot_due(snapshot, now));
+    CHECK(snapshot_get(snapshot, SPAN(NULL, 0), &limits, now, &ready) == ERR_NONE);
+    snapshot_was_read(snapshot, 100, now += SNAPSHOT_IN_USE_MS - 1);
+    snapshot_was_read(snapshot, 100, now += SNAPSHOT_IN_USE_MS - 1); /* no progress */
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now), end);
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now + 1), later);
+    snapshot_was_read(snapshot, ready->size, now);
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now + SNAPSHOT_READ_MS), later);
+    sender_close(&sender);
 }
 
 TEST(a_damaged_state_does_not_leave_its_node)

@@ -300,6 +300,17 @@ TEST(a_snapshot_that_ends_before_the_kept_log_is_made_anew)
     CHECK(snapshot.phase == SNAPSHOT_STATE);
 }
 
+TEST(an_unused_snapshot_that_a_trim_has_passed_is_made_again)
+{
+    struct snapshot snapshot = {.phase = SNAPSHOT_READY, .ready.manifest.index = 50};
+    struct snapshot_limits limits = {.applied = 60, .first_index = 1, .keep_index = 50};
+    struct snapshot_dir *ready = NULL;
+    CHECK(snapshot_get(&snapshot, SPAN(NULL, 0), &limits, SNAPSHOT_IN_USE_MS, &ready) == ERR_NONE);
+    limits.keep_index = 51;
+    CHECK(snapshot_get(&snapshot, SPAN(NULL, 0), &limits, 2 * SNAPSHOT_IN_USE_MS, &ready) ==
+          ERR_NOT_READY);
+}
+
 TEST(a_snapshot_ends_where_it_is_wanted_to_or_later)
 {
     const uint64_t now = 1000000, idle = now - SNAPSHOT_IN_USE_MS;
@@ -315,7 +326,7 @@ TEST(a_snapshot_ends_where_it_is_wanted_to_or_later)
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct snapshot snapshot = {.phase = SNAPSHOT_READY, .used_ms = rows[i].used_ms};
-        const struct snapshot_limits place = {6000, 1, 6000, rows[i].least};
+        const struct snapshot_limits place = {6000, 1, 6000, rows[i].least, 0};
         struct snapshot_dir *ready = NULL;
         snapshot.ready.manifest.index = 5000;
         CHECK(snapshot_get(&snapshot, SPAN(NULL, 0), &place, now, &ready) == rows[i].err);
@@ -337,7 +348,7 @@ TEST(a_snapshot_that_was_read_to_its_end_soon_gives_way)
     CHECK(snapshot_get(&snapshot, SPAN(NULL, 0), &place, now + SNAPSHOT_READ_MS, &ready) ==
           ERR_NOT_READY);
     CHECK(snapshot.phase == SNAPSHOT_READY); /* somebody is in the middle of it */
-    snapshot_was_read(&snapshot, now);
+    snapshot_was_read(&snapshot, snapshot.ready.size, now);
     CHECK(snapshot_get(&snapshot, SPAN(NULL, 0), &place, now + SNAPSHOT_READ_MS - 1, &ready) ==
           ERR_NOT_READY);
     CHECK(snapshot.phase == SNAPSHOT_READY); /* whoever else reads it asks within this time */
