@@ -2,7 +2,11 @@
  *
  * Each row is compared with its checksum (S6), and the keys of the collection also with the index
  * in which SQLite finds them. When slices are read, and what follows from damage, is up to the
- * caller. */
+ * caller.
+ *
+ * Looking up each row in the index, and each key in the table, would read two random pages for each
+ * key. So each tree is searched only for its own entries, and the trees are compared by a sum. If
+ * the sums differ, a key may just have been removed meanwhile, and the lookups decide. */
 #ifndef STORAGE_STATE_STATE_CHECK_H
 #define STORAGE_STATE_STATE_CHECK_H
 
@@ -21,15 +25,17 @@ enum state_check_phase {
 
 /* Zeroed: at the beginning. */
 struct state_check {
-    /* The file does not change meanwhile. Then rows and index are compared by a sum, which is much
-     * faster, but may miss a flipped bit in the inner pages of a tree. */
+    /* The file does not change meanwhile. Then no row is searched for, which is faster, but may
+     * miss a flipped bit in the inner pages of a tree. */
     bool at_rest;
     uint64_t first_index; /* of the log: a reference to an earlier entry is damage (value_ref.h) */
     enum state_check_phase phase;
-    uint64_t index;    /* log index of the next outcome, or of the reference read last */
-    uint64_t rowid;    /* of the row read last; 0: none */
-    struct bytes text; /* the tag or key read last; empty: none */
-    uint64_t sum;      /* over keys and their row ids; 0 after both phases */
+    uint64_t index;      /* log index of the next outcome, or of the reference read last */
+    uint64_t rowid;      /* of the row read last; 0: none */
+    struct bytes text;   /* the tag or key read last; empty: none */
+    uint64_t sum;        /* over keys and their row ids; 0 after both phases */
+    uint64_t last_rowid; /* where the walk of the rows ends */
+    bool is_crossed;     /* the sums differed, so rows and index are compared one by one */
 };
 
 void state_check_close(struct state_check *check);

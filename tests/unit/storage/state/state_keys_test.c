@@ -108,11 +108,10 @@ static long place_of(uint32_t number)
     return (long)page * KEYS_PAGE + (at < 16 ? at : (at - 15) * 470 + page);
 }
 
-/* What is said of a copy. */
-static enum err check_at_rest(const char *path)
+static enum err check_from(const char *path, struct state_check start)
 {
     SCOPED(state) state = {0};
-    SCOPED(state_check) check = {.at_rest = true};
+    SCOPED(state_check) check = start;
     bool done = false;
     enum err err = state_open_reader(&state, path);
     while (err == ERR_NONE && !done)
@@ -134,7 +133,9 @@ TEST(a_bit_that_is_another_is_found_or_hides_nothing)
         enum err err = state_check_file(path);
         CHECK(err == ERR_NONE || err == ERR_CORRUPT);
         found += err != ERR_NONE;
-        unseen += err != ERR_NONE && check_at_rest(path) == ERR_NONE;
+        unseen +=
+            err != ERR_NONE && check_from(path, (struct state_check){.at_rest = true}) == ERR_NONE;
+        CHECK(err == check_from(path, (struct state_check){.is_crossed = true}));
         if (err == ERR_NONE) {
             CHECK(state_open_reader(&state, path) == ERR_NONE);
             CHECK(read_all(&state, names) == 0);
@@ -146,6 +147,37 @@ TEST(a_bit_that_is_another_is_found_or_hides_nothing)
     CHECK(found > 100 && passed > 100 && unseen < 5);
     bytes_free(names);
     kit_drop(&kit);
+}
+
+/* Runs the SQL between the walks of the table and of the index. Returns true if the check then had
+ * to compare them one by one. */
+static bool is_crossed_after(const char *sql)
+{
+    struct kit kit = kit_make();
+    struct names *names = bytes_zeroed(1, sizeof *names);
+    SCOPED(state) state = {0};
+    SCOPED(state_check) check = {0};
+    bool done = false, is_crossed = false;
+    fill(&kit, names);
+    CHECK(state_open(&state, kit_path(&kit, "state.db")) == ERR_NONE);
+    while (check.phase != STATE_CHECK_KEY_INDEX)
+        CHECK(state_check_step(&check, &state, &done) == ERR_NONE);
+    CHECK(store_run(&state.store, sql) == ERR_NONE);
+    while (!done) {
+        is_crossed = is_crossed || check.is_crossed;
+        CHECK(state_check_step(&check, &state, &done) == ERR_NONE);
+    }
+    state_close(&state);
+    bytes_free(names);
+    kit_drop(&kit);
+    return is_crossed;
+}
+
+TEST(only_a_key_that_is_removed_during_the_check_causes_random_reads)
+{
+    CHECK(!is_crossed_after("UPDATE keys SET id = id"));
+    CHECK(!is_crossed_after("INSERT INTO keys VALUES(x'61', 99, 0, x'00', 0)"));
+    CHECK(is_crossed_after("DELETE FROM keys WHERE rowid = 7"));
 }
 
 TEST(a_key_that_was_never_used_is_none)
