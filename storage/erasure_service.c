@@ -29,16 +29,45 @@ static bool are_segments_gone(const struct erasure_service *service, const struc
            (repair->path == NULL || repair->first > erasure->index);
 }
 
-/* Returns true if the next step of an unfinished erasure can run. Among other conditions, the rows
- * of deletions and tags that are past their retention ("forgotten") must have been removed from
- * state.db before the file is rewritten. */
+/* The rows of deletions and tags that are past their retention ("forgotten") must have been removed
+ * from state.db before the file is rewritten. */
+static bool has_forgotten_rows(const struct erasure_service *service)
+{
+    const struct apply_mark *at = &service->writer->durable_at;
+    return service->maintenance->removed_id < at->forgotten_id ||
+           service->writer->sweep.done_id < at->tags.forgotten_id;
+}
+
+/* Returns true if maintenance can do a step that the erasure waits for. The repeated attempts to
+ * read a corrupt value do not count. */
+static bool is_preparing(const struct erasure_service *service, uint64_t now_ms)
+{
+    const struct segment_purge *purge = &service->maintenance->purge;
+    const struct state_writer *writer = service->writer;
+    return service->obstacle == ERR_NONE &&
+           now_ms > purge->not_before_ms + SEGMENT_PURGE_RETRY_MS &&
+           (has_forgotten_rows(service) ||
+            segment_purge_needs_check(purge, service->segments, writer) ||
+            segment_purge_due(purge, service->segments, writer, now_ms)) &&
+           state_writer_has_space(writer);
+}
+
+/* Returns true while the log that the start found is being applied. It would fill the room for the
+ * backlog of a rewrite, and delay the node's readiness. Without a leader, this ends by itself. */
+static bool is_replaying(const struct erasure_service *service, uint64_t now_ms)
+{
+    enum { IDLE_MS = 3000 };
+    return service->segments->applied < service->context->found->last_index &&
+           (service->writer->buffer.dirty || now_ms < service->writer->flushed_ms + IDLE_MS);
+}
+
+/* Returns true if the next step of an unfinished erasure can run. */
 static bool is_due(const struct erasure_service *service, uint64_t now_ms)
 {
     const struct apply_mark *at = &service->writer->durable_at;
     return at->erasure.ts > service->erased_ts && now_ms >= service->not_before_ms &&
            are_segments_gone(service, &at->erasure) && service->snapshots->installing == 0 &&
-           service->maintenance->removed_id >= at->forgotten_id &&
-           service->writer->sweep.done_id >= at->tags.forgotten_id;
+           !has_forgotten_rows(service);
 }
 
 /* Returns the free disk space needed to rewrite state.db. The rewrite creates a temporary copy and
@@ -67,6 +96,8 @@ static enum err begin_rewrite(struct erasure_service *service, uint64_t now_ms)
 {
     struct state_writer *writer = service->writer;
     bool has_room = disk_space_is_free(writer->state.store.path, needed_bytes(service));
+    if (has_room && is_replaying(service, now_ms))
+        return ERR_NONE;
     if (has_room || service->obstacle != ERR_NOSPACE)
         TRY(snapshot_drop(&service->snapshots->snapshot));
     if (!has_room) {
@@ -170,10 +201,17 @@ bool erasure_service_is_pending(const struct erasure_service *service)
     return service->writer->buffer.at.erasure.ts > service->reported_ts;
 }
 
+uint64_t erasure_service_progress(const struct erasure_service *service)
+{
+    return erasure_service_is_pending(service) ? service->steps + service->writer->job.erasure_steps
+                                               : 0;
+}
+
 enum err erasure_service_begin_job(struct erasure_service *service, uint64_t now_ms)
 {
     struct state_writer *writer = service->writer;
     report(service);
+    service->steps += erasure_service_is_pending(service) && is_preparing(service, now_ms);
     if (!is_due(service, now_ms))
         return ERR_NONE;
     if (service->rewritten_ts != writer->durable_at.erasure.ts)

@@ -16,13 +16,14 @@
 struct erasure_service {
     const struct storage_context *context;
     struct state_writer *writer;
-    const struct segment_set *segments;
+    struct segment_set *segments;
     const struct maintenance *maintenance;
     struct snapshot_service *snapshots;
     /* The log times of the last erasure for which state.db was rewritten, the last one that was
      * completed, and the last one that was reported to the apply thread. */
     uint64_t rewritten_ts, erased_ts, reported_ts;
     uint64_t not_before_ms;
+    uint64_t steps;    /* of maintenance, that an erasure has waited for */
     enum err obstacle; /* the last logged error that delays the erasure, or ERR_NONE */
 };
 
@@ -31,6 +32,10 @@ struct erasure_service {
 MUST_USE enum err erasure_service_open(struct erasure_service *service);
 
 bool erasure_service_is_pending(const struct erasure_service *service);
+
+/* Returns a number that keeps changing while an erasure advances, and stays the same while it is
+ * stuck, for example on a full disk. Returns 0 if no erasure is pending. */
+uint64_t erasure_service_progress(const struct erasure_service *service);
 
 /* Call erasure_service_begin_job() while the state writer has no job. If a step of the erasure is
  * due, the function gives the writer a job. The caller then runs that job, and calls

@@ -1,5 +1,6 @@
 #include "storage/flush/flush_job.h"
 
+#include "storage/file/disk_space.h"
 #include "storage/file/io_yield.h"
 #include "storage/log/work_item.h"
 #include "storage/state/log_values.h"
@@ -10,18 +11,27 @@
  * flush, or while the apply thread waits for room in the queue. */
 #define URGENT_BYTES MiB(16)
 
-static void update_urgency(void *owner)
+/* Only the flush of a backlog or of a replayed log makes the WAL larger than this. */
+#define WAL_BYTES_MAX MiB(128)
+
+static void on_yield(void *owner)
 {
-    worker_set_urgent(queue_load(owner) > URGENT_BYTES || queue_is_full(owner));
+    struct flush_job *job = owner;
+    struct queue *queue = job->state_queue;
+    job->erasure_steps += job->kind == FLUSH_JOB_REWRITE || job->kind == FLUSH_JOB_EMPTY_WAL;
+    worker_set_urgent(queue_load(queue) > URGENT_BYTES || queue_is_full(queue));
 }
 
 /* Checkpoints state.db, and then reads back its applied state (apply_mark) and the lowest log index
  * that its values refer to. Only what is read back counts as durable. */
 static enum err run_checkpoint(struct flush_job *job)
 {
-    TRY(store_checkpoint(&job->state->store));
+    struct store *store = &job->state->store;
+    TRY(store_checkpoint(store));
+    if (disk_space_of_file(store->path, "-wal") > WAL_BYTES_MAX && store_empty_wal(store) == ERR_IO)
+        return ERR_IO; /* if a reader is in the way, the next checkpoint tries again */
     TRY(state_read_mark(job->state, &job->mark));
-    return log_values_first(&job->state->store, &job->first_ref);
+    return log_values_first(store, &job->first_ref);
 }
 
 static enum err run_flush(struct flush_job *job)
@@ -61,7 +71,7 @@ static int run_thread(void *self)
 {
     struct flush_job *job = self;
     io_yield_this_thread();
-    worker_on_yield(update_urgency, job->state_queue);
+    worker_on_yield(on_yield, job);
     run_and_report(job);
     return 0;
 }

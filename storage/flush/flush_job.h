@@ -25,6 +25,7 @@ struct flush_job {
     uint64_t keep_index;               /* an input of FLUSH_JOB_FLUSH */
     struct past_base past;             /* an input of FLUSH_JOB_REWRITE */
     _Atomic bool is_cold; /* the flush has to read pages from disk; any thread may read this */
+    _Atomic uint64_t erasure_steps; /* rises while a job of an erasure writes pages */
     struct queue *state_queue;
     struct worker worker;
     /* the results */

@@ -83,6 +83,8 @@ static enum err write_transaction(const struct state_buffer *buffer, struct stat
 
 void state_buffer_clear(struct state_buffer *buffer)
 {
+    if (buffer->collection.rows.size > 2 * STATE_BUFFER_BYTES) /* the memory of a backlog */
+        collection_close(&buffer->collection);
     bytes_clear(&buffer->outcomes);
     bytes_clear(&buffer->configs);
     bytes_close(&buffer->consumers);

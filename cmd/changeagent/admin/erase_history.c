@@ -8,12 +8,13 @@
 #include "common/clock.h"
 #include "delivery/release/unfinished.h"
 #include "doctor/doctor_rules.h"
+#include "doctor/status_counter.h"
 #include "protocol/tables/erasure.h"
 #include "protocol/tables/settings.h"
 
 #include <unistd.h>
 
-enum { DEFAULT_WAIT_MS = 120000, NOTICE_MS = 20000 };
+enum { DEFAULT_WAIT_MS = 120000, NOTICE_MS = 20000, STATUS_WAIT_MS = 2000 };
 
 static const char losses[] =
     "This permanently removes every change up to now from all members, and keeps only the current\n"
@@ -68,23 +69,46 @@ static void print_unfinished(const struct ca_members *members, uint64_t ts)
     }
 }
 
-/* Waits up to `wait_ms` for all members to finish the erasure with the timestamp `ts`, and returns
- * true if they do. Reading the member list may fail while the leader changes, so `members` keeps
- * the last list that was read successfully. */
+/* Returns true if the erasure has advanced on a node among the endpoints since `seen` was filled.
+ * Nodes up to 1.4.0 do not report that. */
+static bool has_advanced(struct ca *ca, uint64_t seen[CA_MEMBERS_MAX])
+{
+    bool has_changed = false;
+    for (uint32_t slot = 0; slot < CA_MEMBERS_MAX && node_reach_of(ca, slot) != NODE_ABSENT;
+         slot++) {
+        struct ca_status status;
+        struct node_visit visit = node_visit_begin(ca, slot, STATUS_WAIT_MS);
+        uint64_t progress = seen[slot];
+        if (ca_status(ca, (int)slot, &status) == CA_OK)
+            (void)status_counter_find(&status, "storage", "erasure_progress", &progress);
+        has_changed = has_changed || progress != seen[slot];
+        seen[slot] = progress;
+        ca_status_close(&status);
+        node_visit_end(ca, &visit);
+    }
+    return has_changed;
+}
+
+/* Waits for all members to finish the erasure with the timestamp `ts`, and returns true if they do.
+ * It gives up after `wait_ms`, or if that is 0, after DEFAULT_WAIT_MS without progress. Reading the
+ * member list may fail while the leader changes, so `members` keeps the last list that was read
+ * successfully. */
 static bool wait_for_members(struct ca *ca, uint64_t ts, uint64_t wait_ms,
                              struct ca_members *members)
 {
-    uint64_t notice_ms = clock_now_ms() + NOTICE_MS;
+    uint64_t notice_ms = clock_now_ms() + NOTICE_MS, seen[CA_MEMBERS_MAX] = {0};
     for (uint64_t begin_ms = clock_now_ms();; erase_readers_pause(ca)) {
         struct ca_members found;
         if (ca_members(ca, NULL, 0, 0, 0, &found) == CA_OK)
             *members = found;
         if (have_all_finished(members, ts))
             return true;
-        if (clock_now_ms() - begin_ms >= wait_ms)
+        if (clock_now_ms() - begin_ms >= (wait_ms > 0 ? wait_ms : DEFAULT_WAIT_MS))
             return false;
         if (clock_now_ms() >= notice_ms) {
             print_unfinished(members, ts);
+            if (wait_ms == 0 && has_advanced(ca, seen))
+                begin_ms = clock_now_ms();
             notice_ms = clock_now_ms() + NOTICE_MS;
         }
     }
@@ -106,13 +130,12 @@ static int delete_abandoned_files(struct ca *ca, const struct args *args)
 
 static int erase(struct ca *ca, const struct args *args, struct erasure_order order)
 {
-    uint64_t wait_ms = args->erase.wait_ms > 0 ? args->erase.wait_ms : DEFAULT_WAIT_MS;
     struct ca_members members = {0};
     struct ca_result result;
     if (erasure_request(ca, &order, &result) != CA_OK)
         return args_fail(ca_last_error(ca));
     print_stderr("the erasure has begun, and cannot be canceled; waiting for the members");
-    bool is_done = wait_for_members(ca, result.ts, wait_ms, &members);
+    bool is_done = wait_for_members(ca, result.ts, args->erase.wait_ms, &members);
     if (args->output != OUTPUT_TABLE)
         print_members(&members, args->output);
     FILE *file = args->output == OUTPUT_TABLE ? stdout : stderr;

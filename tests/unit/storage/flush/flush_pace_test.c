@@ -72,4 +72,41 @@ TEST(other_work_may_take_a_third_of_the_time_in_short_pauses)
     CHECK(pace.pause_end_ms == BEGUN_MS + 9500);
 }
 
+/* A thousand updates of 200 bytes a second take about this much memory. */
+enum { WRITTEN_PER_MS = 800 };
+
+TEST(a_rewrite_of_four_minutes_and_its_slow_flushes_do_not_delay_a_thousand_updates_a_second)
+{
+    struct flush_pace pace = after_flush_of(500);
+    uint64_t now_ms = BEGUN_MS;
+    flush_pace_begin_backlog(&pace, now_ms, FLUSH_PACE_BACKLOG_BYTES, 0);
+    for (uint64_t job_ms = 240000; pace.backlog_bytes > 0; job_ms /= 3) {
+        for (uint64_t passed_ms = 0; passed_ms <= job_ms; passed_ms += 100)
+            CHECK(flush_pace_limit(&pace, now_ms + passed_ms) > passed_ms * WRITTEN_PER_MS);
+        flush_pace_end(&pace, now_ms += job_ms);
+        flush_pace_shrink_backlog(&pace, job_ms * WRITTEN_PER_MS);
+        flush_pace_begin(&pace, now_ms, false);
+    }
+    CHECK(flush_pace_limit(&pace, now_ms) == FLUSH_PACE_ALL_BYTES);
+}
+
+TEST(a_backlog_is_bounded_and_ends_however_fast_the_writers_are)
+{
+    const uint64_t month_ms = 30ull * 86400 * 1000;
+    struct flush_pace pace = {0};
+    flush_pace_begin_backlog(&pace, 0, FLUSH_PACE_BACKLOG_BYTES, 0);
+    for (uint32_t flushes = 0; pace.backlog_bytes > 0; flushes++) {
+        size_t bytes = flush_pace_limit(&pace, month_ms);
+        CHECK(bytes <= FLUSH_PACE_BACKLOG_BYTES + FLUSH_PACE_FIRST_BYTES && flushes < 12);
+        flush_pace_shrink_backlog(&pace, bytes);
+    }
+}
+
+TEST(what_waits_at_the_start_of_a_rewrite_leaves_room_for_more)
+{
+    struct flush_pace pace = {0};
+    flush_pace_begin_backlog(&pace, BEGUN_MS, FLUSH_PACE_BACKLOG_BYTES, MiB(40));
+    CHECK(flush_pace_limit(&pace, BEGUN_MS) >= MiB(40) + FLUSH_PACE_FIRST_BYTES);
+}
+
 TEST_MAIN()
