@@ -29,12 +29,20 @@ enum { ROW_HEAD_BYTES = 32 };
     "SELECT key, id, removed, " IF_SMALL " row END, " IF_SMALL " crc ELSE key IS (SELECT" \
     " t.key FROM " table " AS t WHERE t.rowid = i.rowid) END, rowid FROM " table " AS i" IN_ORDER
 
-#define STATEMENTS(table)                                      \
-    table, SELECT(table) " WHERE key = ?1", NEIGHBOURS(table), \
-        SELECT(table) " ORDER BY rowid DESC LIMIT 1", SELECT(table) IN_ORDER, VERSIONS(table)
+/* STORED has the same columns. It begins at the row of the key ?1, or else at the last row. */
+#define STORED(table)                                                                        \
+    "SELECT key, id, removed, " IF_SMALL " row END, " IF_SMALL " crc ELSE rowid IS (SELECT"  \
+    " i.rowid FROM " table " AS i WHERE i.key = t.key) END, rowid FROM " table " AS t WHERE" \
+    " rowid <= coalesce((SELECT rowid FROM " table " WHERE key = ?1), 0x7fffffffffffffff)"   \
+    " ORDER BY rowid DESC"
+
+#define STATEMENTS(table)                                                                      \
+    table, SELECT(table) " WHERE key = ?1", NEIGHBOURS(table),                                 \
+        SELECT(table) " ORDER BY rowid DESC LIMIT 1", SELECT(table) IN_ORDER, VERSIONS(table), \
+        STORED(table)
 
 static const struct {
-    const char *name, *read, *neighbours, *last, *scan_rows, *scan_versions;
+    const char *name, *read, *neighbours, *last, *scan_rows, *scan_versions, *scan_stored;
 } sql[] = {
     [KEY_TABLE_KEYS] = {STATEMENTS("keys")},
     [KEY_TABLE_TOMBSTONES] = {STATEMENTS("tombstones")},
@@ -117,6 +125,7 @@ enum err key_reader_open(struct key_reader *reader, struct store *store, enum ke
     TRY(store_prepare(store, sql[table].last, &reader->last));
     TRY(store_prepare(store, sql[table].scan_rows, &reader->scan_rows));
     TRY(store_prepare(store, sql[table].scan_versions, &reader->scan_versions));
+    TRY(store_prepare(store, sql[table].scan_stored, &reader->scan_stored));
     reader->store = store;
     reader->table = table;
     return ERR_NONE;
@@ -129,6 +138,7 @@ void key_reader_close(struct key_reader *reader)
     sqlite3_finalize(reader->last);
     sqlite3_finalize(reader->scan_rows);
     sqlite3_finalize(reader->scan_versions);
+    sqlite3_finalize(reader->scan_stored);
     bytes_close(&reader->found);
     *reader = (struct key_reader){0};
 }
@@ -157,6 +167,20 @@ enum err key_reader_begin(struct key_reader *reader, struct span from, bool skip
     return key_reader_next(reader);
 }
 
+/* If a corrupt page has led the search to another row, the scan begins at the last row too. */
+enum err key_reader_begin_stored(struct key_reader *reader, struct span from)
+{
+    key_reader_end(reader);
+    reader->scan = reader->scan_stored;
+    bind_blob(reader->scan, 1, from);
+    TRY(key_reader_next(reader));
+    if (from.size == 0 || span_equal(reader->key, from))
+        return ERR_NONE;
+    sqlite3_reset(reader->scan);
+    sqlite3_bind_null(reader->scan, 1);
+    return key_reader_next(reader);
+}
+
 enum err key_reader_next(struct key_reader *reader)
 {
     bool found;
@@ -167,7 +191,7 @@ enum err key_reader_next(struct key_reader *reader)
         return ERR_NONE;
     reader->key = column_blob(reader->scan, KEY);
     reader->row = row_of(reader->scan);
-    if (reader->scan == reader->scan_versions && reader->row.row.size == 0)
+    if (reader->scan != reader->scan_rows && reader->row.row.size == 0)
         return check_large_row(reader);
     return check_row(reader->scan, &reader->row);
 }

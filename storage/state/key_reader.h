@@ -17,7 +17,7 @@ enum key_table { KEY_TABLE_KEYS, KEY_TABLE_TOMBSTONES };
 struct key_reader {
     struct store *store; /* borrowed; NULL while the reader is closed */
     enum key_table table;
-    sqlite3_stmt *read, *neighbours, *last, *scan_rows, *scan_versions;
+    sqlite3_stmt *read, *neighbours, *last, *scan_rows, *scan_versions, *scan_stored;
     struct bytes found;
 
     sqlite3_stmt *scan; /* the scan that is running, or NULL */
@@ -43,6 +43,12 @@ MUST_USE enum err key_reader_last_id(struct key_reader *reader, uint64_t *id);
  * ends. If `skips_values` is set, only `id` and `removed` are read from large rows. The caller must
  * call key_reader_end(), even after an error. */
 MUST_USE enum err key_reader_begin(struct key_reader *reader, struct span from, bool skips_values);
+
+/* Begins a scan that skips large values and follows the table backwards, so that it reads each page
+ * once. It begins at the row of the key `from`, or at the last row if the table lacks that key. It
+ * misses only rows that are added later. The rules of key_reader_begin() apply. */
+MUST_USE enum err key_reader_begin_stored(struct key_reader *reader, struct span from);
+
 MUST_USE enum err key_reader_next(struct key_reader *reader);
 void key_reader_end(struct key_reader *reader);
 

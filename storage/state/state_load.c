@@ -104,23 +104,35 @@ static bool may_be_private(const struct state_key *row)
     return row->row.size == 0 || read_tags(row, &tags, &is_private) != ERR_NONE || is_private;
 }
 
-static enum err scan_private_keys(struct state_keys *keys, struct bytes *from, uint64_t rows,
+static enum err scan_table(struct key_reader *table, struct bytes *from, uint64_t *rows,
+                           struct private_keys *found)
+{
+    TRY(key_reader_begin_stored(table, bytes_span(from)));
+    for (; table->key.size > 0 && *rows > 0; --*rows) {
+        if (may_be_private(&table->row))
+            private_keys_add(found, table->key);
+        if (*rows % YIELD_ROWS == 0)
+            worker_show_alive();
+        TRY(key_reader_next(table));
+    }
+    bytes_assign(from, table->key);
+    return ERR_NONE;
+}
+
+/* A flush can move a row to the tombstones between two steps, so they are scanned second. */
+static enum err scan_private_keys(struct state_keys *keys, struct private_scan *scan, uint64_t rows,
                                   struct private_keys *found)
 {
-    struct span key;
-    struct state_key row;
-    TRY(state_keys_scan_begin(keys, bytes_span(from), (struct state_keys_skip){.values = true}));
-    for (uint64_t count = 1;; count++) {
-        TRY(state_keys_scan_next(keys, &key, &row));
-        if (key.size == 0 || count > rows)
-            break;
-        if (may_be_private(&row))
-            private_keys_add(found, key);
-        if (count % YIELD_ROWS == 0)
-            worker_show_alive();
-    }
-    found->is_complete = key.size == 0;
-    bytes_assign(from, key);
+    uint64_t newest;
+    if (!scan->is_in_tombstones)
+        TRY(scan_table(&keys->rows, &scan->from, &rows, found));
+    scan->is_in_tombstones = scan->is_in_tombstones || scan->from.size == 0;
+    if (!scan->is_in_tombstones)
+        return ERR_NONE;
+    TRY(state_keys_newest_tombstone(keys, &newest));
+    if (newest != 0)
+        TRY(scan_table(&keys->tombstones, &scan->from, &rows, found));
+    found->is_complete = newest == 0 || scan->from.size == 0;
     return ERR_NONE;
 }
 
@@ -166,10 +178,10 @@ enum err state_load_keys(struct state *state, struct span from, key_visitor *vis
     return state_damage_on_corrupt(state->store.path, err);
 }
 
-enum err state_load_private_keys(struct state *state, struct bytes *from, uint64_t rows,
+enum err state_load_private_keys(struct state *state, struct private_scan *scan, uint64_t rows,
                                  struct private_keys *found)
 {
-    enum err err = scan_private_keys(&state->keys, from, rows, found);
+    enum err err = scan_private_keys(&state->keys, scan, rows, found);
     state_keys_scan_end(&state->keys);
     return err;
 }

@@ -29,11 +29,16 @@ MUST_USE enum err state_load_key(struct state *state, struct span key, struct ke
 MUST_USE enum err state_load_keys(struct state *state, struct span from, key_visitor *visit,
                                   void *visitor);
 
-/* Examines up to `rows` keys, beginning at `from`, and adds the private ones to `found`. Sets
- * `from` to the next key, or found->is_complete if there is none. ERR_CORRUPT is not noted as
- * damage. */
-MUST_USE enum err state_load_private_keys(struct state *state, struct bytes *from, uint64_t rows,
-                                          struct private_keys *found);
+/* The position of the scan for private keys. A zeroed one is at the beginning. */
+struct private_scan {
+    struct bytes from; /* the next key */
+    bool is_in_tombstones;
+};
+
+/* Examines the next `rows` keys, and adds the private ones to `found`. Sets found->is_complete at
+ * the end. ERR_CORRUPT is not noted as damage. */
+MUST_USE enum err state_load_private_keys(struct state *state, struct private_scan *scan,
+                                          uint64_t rows, struct private_keys *found);
 
 /* Reads the id of the newest change with this tag, or 0. Damage as above. */
 MUST_USE enum err state_load_tag(struct state *state, struct span tag, uint64_t *id);

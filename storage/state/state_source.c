@@ -1,11 +1,10 @@
 #include "storage/state/state_source.h"
 
 #include "common/worker.h"
-#include "storage/state/state_load.h"
 
 /* The scan for private keys advances by several rows per key read, because scanning a row costs
  * only a fraction of a key read. */
-enum { SCAN_ROWS_PER_READ = 2, SCAN_ROWS_MIN = 64 };
+enum { SCAN_ROWS_PER_READ = 4, SCAN_ROWS_MIN = 64 };
 
 static enum err begin(struct state_source *source)
 {
@@ -63,7 +62,7 @@ static enum err continue_scan(struct state_source *source)
 {
     if (source->private_keys == NULL || source->scan_rows < SCAN_ROWS_MIN)
         return ERR_NONE;
-    enum err err = state_load_private_keys(&source->state, &source->scan_from, source->scan_rows,
+    enum err err = state_load_private_keys(&source->state, &source->scan, source->scan_rows,
                                            source->private_keys);
     source->scan_rows = 0;
     if (err == ERR_CORRUPT || source->private_keys->is_complete)
@@ -87,7 +86,7 @@ void state_source_close(struct state_source *source)
     sqlite3_finalize(source->commit);
     state_close(&source->state);
     pending_outcomes_close(&source->pending);
-    bytes_close(&source->scan_from);
+    bytes_close(&source->scan.from);
     *source = (struct state_source){0};
 }
 

@@ -9,7 +9,7 @@
 
 #include "storage/apply/apply.h"
 #include "storage/apply/pending_outcomes.h"
-#include "storage/state/state.h"
+#include "storage/state/state_load.h"
 
 struct state_source {
     struct pending_outcomes pending;
@@ -20,8 +20,8 @@ struct state_source {
     /* Points to the filter in struct apply that tells which keys may be private (private_keys.h).
      * An incremental scan of state.db fills the filter. NULL once the scan has ended. */
     struct private_keys *private_keys;
-    struct bytes scan_from; /* the key at which the scan for private keys continues */
-    uint64_t scan_rows;     /* the number of rows for the scan's next step */
+    struct private_scan scan;
+    uint64_t scan_rows; /* the number of rows for the scan's next step */
 };
 
 /* Opens HOME/state.db and loads `apply` from it. `apply` is borrowed until the source is closed.
