@@ -80,6 +80,23 @@ static uint64_t scatter(uint64_t number)
     return (number ^ number >> 27) * 0x94d049bb133111ebu >> 16;
 }
 
+/* Reads the size of one match. If that has read a large put, the next matches cost little and are
+ * read too, so that a request reaches its bound of rows after fewer such puts. Returns the mean. */
+static enum err read_mean_size(struct query_count *count, const struct matches *matches,
+                               uint64_t slot, uint64_t *mean)
+{
+    enum { LARGE_PUT_BYTES = 32 << 10, NEIGHBOURS = 8 };
+    uint64_t size, taken = 1;
+    TRY(read_size(count, match_at(matches, slot), &size));
+    bool is_large = count->reader.record.body.size >= max_u64(LARGE_PUT_BYTES, NEIGHBOURS * size);
+    for (*mean = size; is_large && taken < NEIGHBOURS && slot + taken < matches->count; taken++) {
+        TRY(read_size(count, match_at(matches, slot + taken), &size));
+        *mean += size;
+    }
+    *mean /= taken;
+    return ERR_NONE;
+}
+
 /* Reads the size of `sample_size` matches, one from each of as many ranges of equal length. The
  * choice within a range is pseudo-random, because sizes may be periodic. Ranges come in scattered
  * order, so that the sample is still fair if a bound ends it early. The time limit does not: a
@@ -91,7 +108,7 @@ static enum err measure_sample(struct query_count *count, const struct matches *
         uint64_t at = measured * 0x9e3779b1u % ranges, size;
         uint64_t begin = at * matches->count / ranges, end = (at + 1) * matches->count / ranges;
         uint64_t slot = begin + scatter(matches->first + at) % (end - begin);
-        TRY(read_size(count, match_at(matches, slot), &size));
+        TRY(read_mean_size(count, matches, slot, &size));
         sum += size;
         measured++;
     }
@@ -139,7 +156,10 @@ static enum err count_range(struct query_count *count)
             break;
         if (from > upto)
             continue;
-        if (count->scan.segments_read >= QUERY_COUNT_SEGMENTS_MAX || is_bound_reached(count))
+        bool has_room =
+            count->request->exact || count->rows_read + count->sample_size <= QUERY_COUNT_ROWS_MAX;
+        if (count->scan.segments_read >= QUERY_COUNT_SEGMENTS_MAX || !has_room ||
+            is_bound_reached(count))
             return ERR_NONE;
         TRY(count_segment(count, segments->handles[slot], from, upto, &reply->scanned_to));
         if (reply->scanned_to < upto)

@@ -2,6 +2,7 @@
  * rows, on open and on sealed parts. */
 #include "storage/index/query_count.h"
 #include "tests/kit/node_kit.h"
+#include "tests/kit/process_io_kit.h"
 #include "tests/kit/texts_kit.h"
 #include "tests/kit/test.h"
 
@@ -177,6 +178,19 @@ TEST(many_are_counted_exactly_and_weighed_by_some)
         CHECK(asks > 1 &&
               asks <= 1 + sum.count / QUERY_COUNT_ROWS_MAX + sum.bytes / QUERY_COUNT_BYTES_MAX);
     }
+    node_close(&node);
+}
+
+/* Other reads wait meanwhile, and each change can only be read together with its whole put. */
+TEST(a_sample_does_not_read_a_large_put_for_each_change)
+{
+    enum { PUT_BYTES = MANY_A_PUT * 450 };
+    struct node node;
+    node_open(&node, 1);
+    add_many(&node);
+    uint64_t before = process_io("rchar:");
+    CHECK(weigh(&node, (struct message_weigh){.tags = texts_of("many/*")}).count == MANY);
+    CHECK(process_io("rchar:") - before < QUERY_COUNT_ROWS_MAX / 4 * PUT_BYTES);
     node_close(&node);
 }
 
