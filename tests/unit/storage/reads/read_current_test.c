@@ -18,7 +18,7 @@ struct world {
     struct state_writer writer;
     struct current_limits limits;
     struct current_index index;
-    uint64_t seed, random;
+    uint64_t seed, random, now_ms;
     struct {
         uint64_t id; /* 0 if the key has no value */
         struct texts tags;
@@ -53,10 +53,8 @@ static struct world *world_open(uint64_t seed)
     CHECK_NUMBER(state_writer_open(&world->writer, node->directory, &found), ERR_NONE);
     CHECK_NUMBER(state_writer_open_segments(&world->writer, &node->segments, &found), ERR_NONE);
     world->limits.tags.piece_bytes = 100u << draw(world, 10);
-    world->limits.tags.later_bytes = 1 + draw(world, 3000);
-    world->limits.tags.row_bytes = 1 + draw(world, 400);
-    world->limits.tags.run_rows = 1 + draw(world, 40);
-    world->limits.lifetime_min = draw(world, 600);
+    world->limits.tags.run_bytes = 1 + draw(world, 8000);
+    world->limits.lifetime_min = draw(world, 200000);
     world->index = (struct current_index){
         .writer = &world->writer, .segments = &node->segments, .limits = &world->limits};
     return world;
@@ -82,7 +80,7 @@ static void apply_body(struct world *world, struct span body)
                  ERR_NONE);
     state_buffer_set_mark(&world->writer.buffer, &node->apply.at);
     segment_set_advance(&node->segments, entry.index);
-    current_index_on_applied(&world->index, bytes_span(&effects), 0);
+    current_index_on_applied(&world->index, bytes_span(&effects), world->now_ms);
 }
 
 /* Writes values, events without a key, and deletions, which may have tags as an expiry does. */
@@ -207,7 +205,7 @@ static void build(struct world *world)
 TEST(an_erasure_drops_the_index_and_its_replacement)
 {
     struct world *world = world_open(1);
-    world->limits.lifetime_min = 20;
+    world->limits.lifetime_min = 20000;
     build(world);
     while (!current_index_is_building(&world->index)) {
         put_changes(world, KEYS);
@@ -217,6 +215,21 @@ TEST(an_erasure_drops_the_index_and_its_replacement)
     world->node.apply.at.erasure.ts++;
     put_changes(world, KEYS);
     CHECK(!tag_index_is_open(&world->index.tags) && !tag_index_is_open(&world->index.next));
+    world_close(world);
+}
+
+/* Otherwise, fast writers could drop each new index before the waiting client asks again. */
+TEST(an_unused_index_is_dropped_only_after_some_time)
+{
+    struct world *world = world_open(1);
+    world->limits.lifetime_min = 1000;
+    world->limits.keep_ms = 30;
+    build(world);
+    for (; world->now_ms <= 30; world->now_ms++) {
+        CHECK(tag_index_is_open(&world->index.tags));
+        put_changes(world, KEYS);
+    }
+    CHECK(!tag_index_is_open(&world->index.tags));
     world_close(world);
 }
 
@@ -237,7 +250,7 @@ TEST(a_query_removes_the_outdated_changes_of_a_busy_key)
     const struct message_read request = {
         .until = UINT64_MAX, .limit = KEYS, .tags = {.count = 1, .at = {SPAN_TEXT("z")}}};
     struct message_page page;
-    world->limits = (struct current_limits){{1000, 500, 40, 500}, .lifetime_min = IDS_MAX};
+    world->limits = (struct current_limits){{1000, 50000}, .lifetime_min = UINT32_MAX};
     build(world);
     for (uint32_t i = 0; i < 3000; i++)
         put_changes(world, 1);
