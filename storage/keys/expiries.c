@@ -8,6 +8,7 @@ enum {
     /* The limit on the rows scanned. Not every row yields a deletion, because renewed or deleted
      * keys stay in the table `expiries` until the next flush. */
     ROWS_MAX = 32768,
+    NEWEST_SHARE = 4, /* search_newest() has this fraction of each limit */
 };
 
 struct search {
@@ -36,6 +37,42 @@ static enum err add_unless_changed(struct search *search, const struct key_row *
     return ERR_NONE;
 }
 
+static enum err add_if_due(struct search *search, const struct expiry_clocks *clocks,
+                           const struct key_row *row)
+{
+    if (row->content.size != sizeof(uint64_t))
+        return ERR_CORRUPT;
+    const struct expiry expiry = {row->ts, row->id, load_u64(row->content.data)};
+    if (!expiry_is_due(&expiry, clocks) || expiry_is_restarted(row->key, expiry.ttl_s, clocks))
+        return ERR_NONE;
+    return add_unless_changed(search, row);
+}
+
+static bool is_full(const struct search *search, uint32_t share)
+{
+    return search->deletions >= DELETIONS_MAX / share || search->bytes >= BYTES_MAX / share;
+}
+
+/* Adds the due keys among those written last, so that a lock does not wait for a backlog: its TTL
+ * is short, so it was written recently. search_rows() has handled the rows up to `handled`. */
+static enum err search_newest(struct search search, const struct expiry_clocks *clocks,
+                              const struct key_row *handled)
+{
+    struct key_row row = {.id = INT64_MAX};
+    search.deletions = search.bytes = 0;
+    for (uint32_t count = 1; count <= ROWS_MAX / NEWEST_SHARE; count++) {
+        TRY(key_tables_read(&search.state->tables, KEY_EXPIRY_BELOW,
+                            &(struct key_row){.id = row.id}, &row));
+        if (row.id == 0 || is_full(&search, NEWEST_SHARE))
+            break;
+        if (row.ts > handled->ts || (row.ts == handled->ts && row.id > handled->id))
+            TRY(add_if_due(&search, clocks, &row));
+        if (count % YIELD_ROWS == 0)
+            worker_yield();
+    }
+    return ERR_NONE;
+}
+
 static enum err search_rows(struct search *search, const struct expiry_clocks *clocks,
                             uint64_t *again_ms)
 {
@@ -52,22 +89,16 @@ static enum err search_rows(struct search *search, const struct expiry_clocks *c
             return ERR_NONE;
         }
         *again_ms = EXPIRY_STEP_MS;
-        if (row.content.size != sizeof(uint64_t))
-            return ERR_CORRUPT;
-        const struct expiry expiry = {row.ts, row.id, load_u64(row.content.data)};
-        if (expiry_is_due(&expiry, clocks) && !expiry_is_restarted(row.key, expiry.ttl_s, clocks))
-            TRY(add_unless_changed(search, &row));
-        if (search->deletions == DELETIONS_MAX || search->bytes >= BYTES_MAX) {
-            *again_ms = 1;
-            return ERR_NONE;
-        }
+        TRY(add_if_due(search, clocks, &row));
+        if (is_full(search, 1))
+            break;
         if (count % YIELD_ROWS == 0)
             worker_yield();
     }
-    /* ROWS_MAX was reached. Ask to be called again after 1 ms only if an expired key was found,
+    /* A limit was reached. Ask to be called again after 1 ms only if an expired key was found,
      * because otherwise the next call would just scan the same rows again. */
     *again_ms = search->deletions > 0;
-    return ERR_NONE;
+    return search_newest(*search, clocks, &row);
 }
 
 enum err expiries_find(const struct collection *collection, struct state *state,

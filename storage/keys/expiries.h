@@ -9,7 +9,8 @@
 #include "storage/keys/collection.h"
 #include "storage/state/state.h"
 
-/* Adds deletions to `batch` for a limited number of expired keys. Sets *again_ms to the delay after
+/* Adds deletions to `batch` for a limited number of expired keys: those that have been due longest,
+ * and, if more are due, some of those written last. Sets *again_ms to the delay after
  * which the caller should call again, or to 0 if its regular polling interval is enough. Returns
  * ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err expiries_find(const struct collection *collection, struct state *state,

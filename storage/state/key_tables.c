@@ -25,6 +25,7 @@ static const char *const statements[KEY_STATEMENT_COUNT] = {
     [KEY_EXPIRY_REMOVE] = "DELETE FROM expiries WHERE id = ?1",
     [KEY_EXPIRY_NEXT] = SELECT "expiries WHERE ts = ?2 AND id > ?1 UNION ALL " SELECT
                                "expiries WHERE ts > ?2 ORDER BY ts, id LIMIT 1",
+    [KEY_EXPIRY_BELOW] = SELECT "expiries WHERE id < ?1 ORDER BY id DESC LIMIT 1",
     [KEY_DELETION_ADD] = "INSERT INTO deletions" VALUES,
     [KEY_DELETION_REMOVE] = "DELETE FROM deletions WHERE id = ?1",
     [KEY_DELETION_NEXT] = SELECT "deletions WHERE id > ?1 ORDER BY id LIMIT 1",
