@@ -16,7 +16,7 @@ static uint64_t reached(const struct peer *peer)
 
 static bool is_stalled(const struct raft *raft, const struct peer *peer)
 {
-    return raft->now_ms >= peer->progress.made_ms + RAFT_STALLED_MS;
+    return raft->now_ms >= peer->progress.due_ms;
 }
 
 /* Bytes that arrive a second time are no progress, and neither are entries that arrive more slowly
@@ -25,14 +25,17 @@ static void note_progress(const struct raft *raft, struct peer *peer)
 {
     struct progress *best = &peer->progress;
     uint64_t index = reached(peer), lag = raft->log.last - index, bytes = peer->catchup.received;
+    uint64_t due_ms = raft->now_ms + RAFT_STALLED_MS;
     if (index > peer->match) {
         if (index > best->snapshot_index || bytes > best->snapshot_bytes)
-            *best = (struct progress){index, bytes, UINT64_MAX, raft->now_ms};
-    } else if (lag < best->lag || lag == 0) {
+            *best = (struct progress){index, bytes, UINT64_MAX, due_ms, true};
+    } else if (lag == 0 || (best->has_lag && lag < best->lag)) {
         best->lag = lag;
-        best->made_ms = raft->now_ms;
-    } else if (is_stalled(raft, peer)) {
+        best->due_ms = due_ms;
+        best->has_lag = true;
+    } else if (!best->has_lag || is_stalled(raft, peer)) {
         best->lag = lag;
+        best->has_lag = peer->match > 0;
     }
 }
 

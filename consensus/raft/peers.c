@@ -111,7 +111,7 @@ void peers_begin_lead(struct peer *peer, uint64_t last, uint64_t now_ms)
     peer->round_began_ms = now_ms;
     peer->caught_up = false;
     peer->catchup = (struct catchup){0};
-    peer->progress = (struct progress){.lag = UINT64_MAX, .made_ms = now_ms};
+    peer->progress = (struct progress){.due_ms = now_ms + PEERS_FIRST_PROGRESS_MS};
     peer->snapshot_too_old = peer->is_replaying = false;
     peers_forget_fetch(peer);
     peers_rewind(peer, last + 1);

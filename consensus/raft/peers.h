@@ -42,11 +42,16 @@ struct throttle {
     uint64_t credited_ms, until_ms;
 };
 
+/* How long a new leader waits for a peer's first progress. It is shorter than RAFT_STALLED_MS, so
+ * that frequent elections do not keep the log for a stalled peer. */
+enum { PEERS_FIRST_PROGRESS_MS = 30000 };
+
 /* The best that the peer has achieved in catching up. Only a better result is progress (cut.h). */
 struct progress {
     uint64_t snapshot_index, snapshot_bytes; /* the newest snapshot, and how much of it arrived */
     uint64_t lag;                            /* the fewest entries that it has lacked since then */
-    uint64_t made_ms;                        /* when it last made progress */
+    uint64_t due_ms; /* without further progress, it is stalled from then on */
+    bool has_lag;    /* false until its position is known, which alone is no progress */
 };
 
 struct peer {

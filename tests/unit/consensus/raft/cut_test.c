@@ -178,7 +178,7 @@ TEST(a_peer_that_receives_entries_keeps_the_log_only_while_it_gains)
 {
     struct kit kit;
     lead(&kit);
-    CHECK_NUMBER(kept_after(&kit, 18, 2, ALMOST_STALLED_MS), 2);
+    CHECK_NUMBER(kept_after(&kit, 18, 2, REST_MS), 2);
     CHECK_NUMBER(kept_after(&kit, 1, 4, ALMOST_STALLED_MS), 4);
     CHECK_NUMBER(kept_after(&kit, 3, 6, REST_MS), 24); /* slower than the writers */
     CHECK_NUMBER(kept_after(&kit, 0, 6, 2 * RAFT_STALLED_MS), 24);
@@ -198,6 +198,22 @@ TEST(a_new_leader_keeps_the_log_for_a_peer_whose_position_it_does_not_know_yet)
     kit_stored(&kit, LIFE, 2);
     kit_acknowledge(&kit, SLOT_2, 2);
     CHECK(wait_for_ask(&kit, 2 * RAFT_CUT_MS, &ask) && ask.needed_entries == ask.last_index);
+    kit_close(&kit);
+}
+
+/* Otherwise leaders that change every few minutes would keep the log for ever. */
+TEST(a_new_leader_waits_only_briefly_for_the_first_progress)
+{
+    struct kit kit;
+    struct message_may_cut ask;
+    kit_lead(&kit);
+    kit_propose(&kit, 8, 10, ENTRY_DATA);
+    kit_flush(&kit);
+    kit_stored(&kit, LIFE, 2);
+    kit_acknowledge(&kit, SLOT_2, 10);
+    CHECK(wait_for_ask(&kit, 2 * RAFT_CUT_MS, &ask));
+    CHECK_NUMBER(kept_after(&kit, 0, 2, REST_MS), 2); /* learning its position is no progress */
+    CHECK_NUMBER(kept_after(&kit, 0, 2, 3 * REST_MS), 10);
     kit_close(&kit);
 }
 
