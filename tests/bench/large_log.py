@@ -40,7 +40,8 @@ def update_until(cluster: Cluster, changes: int, files: int) -> None:
 def trim_files(cluster: Cluster) -> None:
     """Trims the log, and waits until the files that were full are deleted."""
     node = cluster.first
-    full, last_id = sorted(node.file_sizes("log/*.db"))[:-1], harness.status(node)["last_id"]
+    full = sorted(node.file_sizes("log/*.db"))[:node.counter("segments") - 1]  # a spare file can follow the open one
+    last_id = harness.status(node)["last_id"]
     Load(cluster, "insert", range(2 * KEPT_CHANGES), batch=100, outstanding=20).wait()  # these are kept instead
     with cluster.retention(min_records=KEPT_CHANGES):
         wait_for("the trim", lambda: harness.status(node)["first_id"] > last_id and not any(map(Path.exists, full)))
