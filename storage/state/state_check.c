@@ -93,6 +93,8 @@ static enum err walk_keys(struct slice *slice, sqlite3_stmt *walk,
         TRY(store_step(slice->store, walk, &row));
         if (!row)
             return ERR_NONE;
+        if (sqlite3_column_type(walk, 2) != SQLITE_BLOB)
+            return ERR_CORRUPT; /* a text has the same checksum, but no search finds it */
         TRY(check(slice, walk));
         if (slice->check->rowid != 0 && slice->check->rowid == slice->check->last_rowid)
             return ERR_NONE;
@@ -102,58 +104,44 @@ static enum err walk_keys(struct slice *slice, sqlite3_stmt *walk,
     return ERR_BUSY;
 }
 
-/* One for a file in use, and one for a file at rest. Rows are walked forwards, so that the kernel
- * reads ahead, and only up to `last_rowid`, so that the walk does not follow new rows for ever. */
-#define ROWS_IN_USE(table)                                                                 \
-    "SELECT k.rowid, k.rowid IS (SELECT i.rowid FROM " table " AS i WHERE i.key = k.key)," \
-    " k.key, k.id, k.removed, k.row, k.crc FROM " table " AS k WHERE k.rowid > ?1"         \
-    " ORDER BY k.rowid"
-#define ROWS_AT_REST(table)                                                       \
-    "SELECT rowid, 1, key, id, removed, row, crc FROM " table " WHERE rowid > ?1" \
-    " ORDER BY rowid"
-#define INDEX_IN_USE(table)                                                              \
-    "SELECT i.rowid, i.key IS t.key, i.key FROM " table " AS i LEFT JOIN " table " AS t" \
-    " ON t.rowid = i.rowid WHERE i.key < ?1 ORDER BY i.key DESC"
-#define INDEX_AT_REST(table) "SELECT rowid, 1, key FROM " table " WHERE key < ?1 ORDER BY key DESC"
+/* ?2 is `at_rest`, and ?3 is `is_crossed`. Rows are walked forwards, so that the kernel reads
+ * ahead, and only up to `last_rowid`, so that the walk does not follow new rows for ever. */
+#define ROWS(table)                                                                   \
+    "SELECT rowid, CASE WHEN ?2 THEN 1"                                               \
+    " WHEN ?3 THEN rowid IS (SELECT i.rowid FROM " table " AS i WHERE i.key = k.key)" \
+    " ELSE key IS (SELECT t.key FROM " table " AS t WHERE t.rowid = k.rowid) END,"    \
+    " key, id, removed, row, crc FROM " table " AS k WHERE rowid > ?1 ORDER BY rowid"
 
-/* These two search the tree that they walk. A key above the rowid ?2 is not part of the sum, so it
- * is looked up in the table too. */
-#define ROWS_IN_ORDER                                                                 \
-    "SELECT k.rowid, k.key IS (SELECT t.key FROM keys AS t WHERE t.rowid = k.rowid)," \
-    " k.key, k.id, k.removed, k.row, k.crc FROM keys AS k WHERE k.rowid > ?1"         \
-    " ORDER BY k.rowid"
-#define INDEX_IN_ORDER                                                                             \
-    "SELECT i.rowid, CASE WHEN i.rowid <= ?2 OR i.key IS (SELECT t.key FROM keys AS t WHERE"       \
-    " t.rowid = i.rowid) THEN i.rowid IS (SELECT j.rowid FROM keys AS j WHERE j.key = i.key) END," \
-    " i.key FROM keys AS i WHERE i.key < ?1 ORDER BY i.key DESC"
+/* ?4 is `last_rowid`. A key that is not part of the sum is always looked up in the table. */
+#define INDEX(table)                                                                    \
+    "SELECT rowid, CASE WHEN ?2 THEN 1 WHEN (?3 OR rowid NOT BETWEEN 0 AND ?4)"         \
+    " AND key IS NOT (SELECT t.key FROM " table " AS t WHERE t.rowid = k.rowid) THEN 0" \
+    " ELSE rowid IS (SELECT i.rowid FROM " table " AS i WHERE i.key = k.key) END,"      \
+    " key FROM " table " AS k WHERE key < ?1 ORDER BY key DESC"
 
-static const char *const walks[][3] = {
-    [STATE_CHECK_KEYS] = {ROWS_IN_USE("keys"), ROWS_AT_REST("keys"), ROWS_IN_ORDER},
-    [STATE_CHECK_KEY_INDEX] = {INDEX_IN_USE("keys"), INDEX_AT_REST("keys"), INDEX_IN_ORDER},
-    [STATE_CHECK_TOMBSTONES] = {ROWS_IN_USE("tombstones"), ROWS_AT_REST("tombstones")},
-    [STATE_CHECK_TOMBSTONE_INDEX] = {INDEX_IN_USE("tombstones"), INDEX_AT_REST("tombstones")},
-};
-
-static bool is_in_order(const struct state_check *check)
+static enum err prepare_walk(struct slice *slice, sqlite3_stmt **walk)
 {
-    return !check->at_rest && !check->is_crossed && check->phase <= STATE_CHECK_KEY_INDEX;
-}
-
-static const char *walk_of(const struct state_check *check)
-{
-    return walks[check->phase][is_in_order(check) ? 2 : check->at_rest];
+    static const char *const walks[] = {
+        [STATE_CHECK_KEYS] = ROWS("keys"),
+        [STATE_CHECK_KEY_INDEX] = INDEX("keys"),
+        [STATE_CHECK_TOMBSTONES] = ROWS("tombstones"),
+        [STATE_CHECK_TOMBSTONE_INDEX] = INDEX("tombstones"),
+    };
+    TRY(store_prepare(slice->store, walks[slice->check->phase], walk));
+    bind_u64(*walk, 2, slice->check->at_rest);
+    bind_u64(*walk, 3, slice->check->is_crossed);
+    return ERR_NONE;
 }
 
 static enum err read_keys(struct slice *slice, struct state *state)
 {
     SCOPED_STATEMENT *walk = NULL;
+    const char *last = slice->check->phase == STATE_CHECK_KEYS
+                           ? "SELECT max(rowid) FROM keys"
+                           : "SELECT max(rowid) FROM tombstones";
     if (slice->check->rowid == 0)
-        TRY(store_read_number(slice->store,
-                              slice->check->phase == STATE_CHECK_KEYS
-                                  ? "SELECT max(rowid) FROM keys"
-                                  : "SELECT max(rowid) FROM tombstones",
-                              &slice->check->last_rowid));
-    TRY(store_prepare(slice->store, walk_of(slice->check), &walk));
+        TRY(store_read_number(slice->store, last, &slice->check->last_rowid));
+    TRY(prepare_walk(slice, &walk));
     bind_u64(walk, 1, slice->check->rowid);
     enum err err = walk_keys(slice, walk, check_key);
     sqlite3_finalize(slice->find_ref);
@@ -166,10 +154,9 @@ static enum err read_key_index(struct slice *slice, struct state *state)
     static const uint8_t above_all[] = {0xff}; /* no UTF-8 text has this byte */
     SCOPED_STATEMENT *walk = NULL;
     struct span from = bytes_span(&slice->check->text);
-    TRY(store_prepare(slice->store, walk_of(slice->check), &walk));
+    TRY(prepare_walk(slice, &walk));
     bind_blob(walk, 1, from.size > 0 ? from : SPAN(above_all, sizeof above_all));
-    if (is_in_order(slice->check))
-        bind_u64(walk, 2, slice->check->last_rowid);
+    bind_u64(walk, 4, slice->check->last_rowid);
     return walk_keys(slice, walk, check_key_index);
 }
 
@@ -236,18 +223,20 @@ enum err state_check_step(struct state_check *check, struct state *state, bool *
     TRY(err);
     check->index = check->rowid = 0;
     bytes_clear(&check->text);
-    if (check->phase == STATE_CHECK_KEY_INDEX && is_in_order(check) && check->sum != 0) {
-        check->is_crossed = true;
-        check->phase = STATE_CHECK_KEYS;
-        return ERR_NONE;
+    if (check->phase == STATE_CHECK_KEY_INDEX || check->phase == STATE_CHECK_TOMBSTONE_INDEX) {
+        if (check->at_rest && check->sum != 0)
+            return ERR_CORRUPT;
+        check->is_crossed = !check->is_crossed && check->sum != 0;
+        check->sum = 0;
+        if (check->is_crossed) {
+            check->phase--;
+            return ERR_NONE;
+        }
     }
     *done = ++check->phase == COUNT_OF(phases);
-    bool differs = *done && check->at_rest && check->sum != 0;
-    if (*done) {
+    if (*done)
         check->phase = STATE_CHECK_OUTCOMES;
-        check->sum = check->is_crossed = 0;
-    }
-    return differs ? ERR_CORRUPT : ERR_NONE;
+    return ERR_NONE;
 }
 
 enum err state_check_file(const char *path)

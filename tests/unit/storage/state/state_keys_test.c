@@ -149,6 +149,32 @@ TEST(a_bit_that_is_another_is_found_or_hides_nothing)
     kit_drop(&kit);
 }
 
+/* One bit of a record tells a BLOB from a TEXT with the same bytes, which no search would find. */
+TEST(a_key_that_has_become_a_text_is_found_in_the_table_and_in_the_index)
+{
+    enum { TYPE = 12 + 2 * NAME_SIZE }; /* https://www.sqlite.org/fileformat2.html, 2.1 */
+    struct kit kit = kit_make();
+    struct names *names = bytes_zeroed(1, sizeof *names);
+    const char *path = kit_path(&kit, "state.db");
+    fill(&kit, names);
+    FILE *file = fopen(path, "rb");
+    uint32_t found = 0;
+    for (int before = 0, byte; (byte = fgetc(file)) != EOF; before = byte) {
+        if (before != (0x80 | TYPE >> 7) || byte != (TYPE & 0x7f))
+            continue;
+        flip(path, ftell(file) - 1, 1);
+        enum err err = state_check_file(path); /* it passes if this was a copy in free space */
+        CHECK(err == check_from(path, (struct state_check){.is_crossed = true}));
+        CHECK(err == check_from(path, (struct state_check){.at_rest = true}));
+        found += err == ERR_CORRUPT;
+        flip(path, ftell(file) - 1, 1);
+    }
+    CHECK_NUMBER(found, 2 * KEYS);
+    CHECK(fclose(file) == 0);
+    bytes_free(names);
+    kit_drop(&kit);
+}
+
 /* Runs the SQL between the walks of the table and of the index. Returns true if the check then had
  * to compare them one by one. */
 static bool is_crossed_after(const char *sql)
