@@ -3,7 +3,6 @@
 #include "common/worker.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 void collection_close(struct collection *collection)
 {
@@ -147,22 +146,32 @@ enum err collection_decode(const struct state_key *row, struct change *change)
 
 /* ---- a page of keys -------------------------------------------------------------------------- */
 
-/* Merges the sorted keys in memory with a walk through those of state.db. */
+/* Merges the keys in memory with a walk through those of state.db. They are not sorted beforehand,
+ * because a page needs few of the many keys in a backlog (flush_pace.h). */
 struct merge {
     const struct collection *collection;
     struct state_keys *keys;
-    struct span *pending; /* the keys in memory, sorted; one of both collections is there twice */
-    uint32_t count, position;
+    struct span
+        *pending; /* the keys in memory, as a heap; one of both collections is there twice */
+    uint32_t count;
     struct span stored_key; /* the next one of state.db; empty: no more */
     struct state_key stored_row;
 };
 
-static int compare_keys(const void *one, const void *other)
+/* Puts `key` into the heap at the vacant position `at`, or below it. */
+static void sift_down(struct merge *merge, uint32_t at, struct span key)
 {
-    return span_compare(*(const struct span *)one, *(const struct span *)other);
+    struct span *heap = merge->pending;
+    for (uint32_t child; (child = 2 * at + 1) < merge->count; at = child) {
+        child += child + 1 < merge->count && span_compare(heap[child + 1], heap[child]) < 0;
+        if (span_compare(key, heap[child]) <= 0)
+            break;
+        heap[at] = heap[child];
+    }
+    heap[at] = key;
 }
 
-static void sort_pending_keys(struct merge *merge, const struct collection_page *page)
+static void gather_pending_keys(struct merge *merge, const struct collection_page *page)
 {
     for (const struct collection *at = merge->collection; at != NULL; at = at->older) {
         merge->pending =
@@ -175,8 +184,8 @@ static void sort_pending_keys(struct merge *merge, const struct collection_page 
                 merge->pending[merge->count++] = key;
         }
     }
-    if (merge->count > 0)
-        qsort(merge->pending, merge->count, sizeof *merge->pending, compare_keys);
+    for (uint32_t at = merge->count / 2; at-- > 0;)
+        sift_down(merge, at, merge->pending[at]);
 }
 
 /* The page needs no deletion up to this id. */
@@ -189,7 +198,7 @@ static enum err merge_begin(struct merge *merge, const struct collection_page *p
 {
     bool skips = span_compare(page->after, page->prefix) >= 0;
     const struct state_keys_skip skip = {.deletions_to = skipped_deletions_to(page)};
-    sort_pending_keys(merge, page);
+    gather_pending_keys(merge, page);
     TRY(state_keys_scan_begin(merge->keys, skips ? page->after : page->prefix, skip));
     TRY(state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row));
     if (merge->stored_key.size > 0 && span_compare(merge->stored_key, page->after) <= 0)
@@ -202,9 +211,9 @@ static enum err merge_begin(struct merge *merge, const struct collection_page *p
 static enum err merge_next(struct merge *merge, struct bytes *key, struct bytes *bytes,
                            struct state_key *row)
 {
-    bool has_pending = merge->position < merge->count;
+    bool has_pending = merge->count > 0;
     bool has_stored = merge->stored_key.size > 0;
-    struct span text = has_pending ? merge->pending[merge->position] : (struct span){0};
+    struct span text = has_pending ? merge->pending[0] : (struct span){0};
     int order = has_pending && has_stored ? span_compare(text, merge->stored_key)
                 : has_pending             ? -1
                                           : 1;
@@ -218,9 +227,8 @@ static enum err merge_next(struct merge *merge, struct bytes *key, struct bytes 
     bytes_append_span(key, order <= 0 ? text : merge->stored_key);
     bytes_append_span(bytes, row->row);
     row->row = bytes_span(bytes);
-    while (order <= 0 && merge->position < merge->count &&
-           span_equal(merge->pending[merge->position], text))
-        merge->position++;
+    while (order <= 0 && merge->count > 0 && span_equal(merge->pending[0], text))
+        sift_down(merge, 0, merge->pending[--merge->count]);
     return order >= 0 ? state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row)
                       : ERR_NONE;
 }
