@@ -1,24 +1,17 @@
 #include "storage/flush_scheduler.h"
 
 #include "common/clock.h"
-#include "common/file.h"
-
-#include <stdlib.h>
+#include "common/memory_limit.h"
 
 enum { PACE_MS = 20 };
 
-/* A backlog counts as the memory that it takes in all threads. Otherwise a key counts as the page
- * that its flush will write (work_item.h). */
-static size_t unwritten_bytes(const struct flush_scheduler *scheduler)
+/* Returns the memory that the changes in the buffer take in all threads. */
+static size_t backlog_bytes(const struct state_writer *writer)
 {
     enum { ROW_BYTES = 384, CHANGE_BYTES = 64 };
-    const struct state_buffer *buffer = &scheduler->writer->buffer;
-    if (scheduler->pace.backlog_bytes > 0)
-        return buffer->bytes + 2 * buffer->outcomes.size + (size_t)buffer->rows * ROW_BYTES +
-               (buffer->at.last_id - scheduler->writer->frozen.at.last_id) * CHANGE_BYTES;
-    size_t new_keys = buffer->collection.keys.count - buffer->replayed_keys;
-    return buffer->bytes + new_keys * WORK_KEY_BYTES +
-           (size_t)buffer->replayed_keys * WORK_REPLAYED_KEY_BYTES;
+    const struct state_buffer *buffer = &writer->buffer;
+    return buffer->bytes + 2 * buffer->outcomes.size + (size_t)buffer->rows * ROW_BYTES +
+           (buffer->at.last_id - writer->frozen.at.last_id) * CHANGE_BYTES;
 }
 
 /* Sets the size limit of the state thread's queue. While a job is running, a timer repeats this
@@ -83,32 +76,13 @@ static void start_flush(struct flush_scheduler *scheduler)
         segment_set_count_unindexed(scheduler->segments),
         segment_purge_backlog(scheduler->segments, writer), &writer->buffer);
     if (!writer->frozen.dirty) /* a flush that is repeated takes nothing from the buffer */
-        flush_pace_shrink_backlog(&scheduler->pace, unwritten_bytes(scheduler));
+        flush_pace_shrink_backlog(&scheduler->pace, backlog_bytes(writer));
     state_writer_begin_flush(writer, scheduler->segments, clock_now_ms());
     flush_pace_begin(&scheduler->pace, clock_now_ms(),
                      scheduler->segments->applied < scheduler->context->found->last_index);
     pace_writes(scheduler);
     flush_scheduler_hold_unwritten(scheduler);
     flush_job_start(&writer->job, &scheduler->context->queues->state);
-}
-
-/* Returns the memory limit of the container, from cgroups of version 2 or 1, or a huge number. */
-static uint64_t container_memory_bytes(void)
-{
-    char text[32];
-    if (file_read_start("/sys/fs/cgroup/memory.max", text, sizeof text) < 0)
-        (void)file_read_start("/sys/fs/cgroup/memory/memory.limit_in_bytes", text, sizeof text);
-    uint64_t bytes = strtoull(text, NULL, 10);
-    return bytes > 0 ? bytes : UINT64_MAX;
-}
-
-static void begin_backlog(struct flush_scheduler *scheduler)
-{
-    size_t room_bytes = min_u64(FLUSH_PACE_BACKLOG_BYTES, container_memory_bytes() / 4);
-    scheduler->pace.backlog_bytes = room_bytes; /* for unwritten_bytes() */
-    flush_pace_begin_backlog(&scheduler->pace, clock_now_ms(), room_bytes,
-                             unwritten_bytes(scheduler));
-    scheduler->steps_due = 2; /* this step, and the one that completes the erasure */
 }
 
 static enum err do_step(struct flush_scheduler *scheduler, uint64_t now_ms, bool *worked)
@@ -118,8 +92,12 @@ static enum err do_step(struct flush_scheduler *scheduler, uint64_t now_ms, bool
     scheduler->snapshots->has_met_damage = false;
     TRY(erasure_service_begin_job(scheduler->erasure, now_ms));
     *worked = state_writer_is_busy(scheduler->writer);
-    if (scheduler->writer->job.kind == FLUSH_JOB_REWRITE)
-        begin_backlog(scheduler);
+    if (scheduler->writer->job.kind == FLUSH_JOB_REWRITE) {
+        flush_pace_begin_backlog(&scheduler->pace, clock_now_ms(),
+                                 min_u64(FLUSH_PACE_BACKLOG_BYTES, memory_limit_bytes("") / 4),
+                                 backlog_bytes(scheduler->writer));
+        scheduler->steps_due = 2; /* this step, and the one that completes the erasure */
+    }
     if (*worked) {
         start_job(scheduler);
         return ERR_NONE;
@@ -184,7 +162,11 @@ enum err flush_scheduler_end_job(struct flush_scheduler *scheduler)
 void flush_scheduler_hold_unwritten(const struct flush_scheduler *scheduler)
 {
     const struct state_buffer *buffer = &scheduler->writer->buffer;
+    size_t new_keys = buffer->collection.keys.count - buffer->replayed_keys;
+    size_t bytes = buffer->bytes + new_keys * WORK_KEY_BYTES +
+                   (size_t)buffer->replayed_keys * WORK_REPLAYED_KEY_BYTES;
+    if (scheduler->pace.backlog_bytes > 0)
+        bytes = backlog_bytes(scheduler->writer);
     bool has_no_room = state_buffer_is_full(buffer) && !state_writer_has_space(scheduler->writer);
-    queue_set_held(&scheduler->context->queues->state,
-                   has_no_room ? 0 : unwritten_bytes(scheduler));
+    queue_set_held(&scheduler->context->queues->state, has_no_room ? 0 : bytes);
 }
