@@ -71,6 +71,8 @@ def test_a_backlog_outlasts_a_full_disk(sandbox: Sandbox) -> None:
     _, ts, slow = begin_slow_rewrite(sandbox, [node], values)
     write_backlog([node], values)
     filler.fill()
+    wait_for("the release of the ballast", lambda: "event=ballast_released" in log_of(node), every=0.1)
+    filler.fill()  # the rewrite would fit into that space
     slow.unlink()
     wait_for("the rewrite to fail", lambda: "event=erasure_waits" in log_of(node), every=0.1)
     filler.free()
