@@ -3,18 +3,21 @@ import os
 import pathlib
 from typing import Any
 
-from kit.commands import CHANGEAGENT
+from kit.commands import CHANGEAGENT, cli
+from kit.credentials import start_keyed_nodes
 from kit.disks import Filler, node_on_small_disk, verify, wait_for_flush
 from kit.erasure import Values, leader_first, order, start_filled, start_with_faults, wait_finished
 from kit.files import text_of
-from kit.harness import Sandbox, check, has_long_form, log_of, long_only, wait_for
+from kit.harness import Sandbox, check, has_long_form, log_of, long_only, status, wait_for
 from kit.nodes import counter
 
 BACKLOG_KEYS = 24000  # twice as many as may wait for an ordinary flush
 
 
-def begin_slow_rewrite(sandbox: Sandbox, nodes: list[Any], values: Values) -> tuple[list[Any], int, pathlib.Path]:
-    """Orders an erasure. Each page of its rewrite takes more than a second, until the returned file is removed."""
+def begin_slow_rewrite(sandbox: Sandbox, nodes: list[Any], values: Values,
+                       fast: Any = None) -> tuple[list[Any], int, pathlib.Path]:
+    """Orders an erasure. Each page of its rewrite takes more than a second, until the returned file is removed,
+    except on the node `fast`."""
     slow = pathlib.Path(sandbox.dir, "slow")
     slow.touch()
     for number in range(12):  # more than the cache of SQLite
@@ -23,7 +26,7 @@ def begin_slow_rewrite(sandbox: Sandbox, nodes: list[Any], values: Values) -> tu
         node.stop()
     for node in nodes:
         start_with_faults(node, FAULT_DIR=os.path.join(node.data, "etilqs"), FAULT_CALL="write:1:HANG+",
-                          FAULT_ARMED=str(slow))
+                          FAULT_ARMED=str(slow) + (".never" if node is fast else ""))
     nodes = leader_first(nodes)
     ts = order(nodes[0])
     wait_for("the rewrites", lambda: all("event=erasure_rewrites" in log_of(node) for node in nodes), every=0.1)
@@ -94,13 +97,20 @@ def test_the_wal_of_a_large_backlog_is_truncated(sandbox: Sandbox) -> None:
 
 
 @long_only
-def test_the_command_waits_while_the_erasure_advances(sandbox: Sandbox) -> None:
-    (node,), values = start_filled(sandbox, 1)
-    _, _, slow = begin_slow_rewrite(sandbox, [node], values)
-    job = sandbox.run([CHANGEAGENT, "cluster", "erase-history", "--yes", "-e", node.places()["api"]],
+def test_the_command_waits_while_the_erasure_advances_on_other_members_than_its_endpoint(sandbox: Sandbox) -> None:
+    """With credentials, the command learns the addresses of the other members."""
+    authority, nodes = start_keyed_nodes(sandbox, 3)
+    cli("authority", "sign", authority.dir, "operator", "operator")
+    nodes = leader_first(nodes)
+    at_leader = ["-e", nodes[0].keyed.api, "--credentials", authority.file("operator")]
+    for node in nodes:
+        cli("member", "set", status(node)["node"], "api=" + node.keyed.api, *at_leader)
+    values = Values().fill(nodes[0])
+    _, _, slow = begin_slow_rewrite(sandbox, nodes, values, fast=nodes[0])
+    job = sandbox.run([CHANGEAGENT, "cluster", "erase-history", "--yes", *at_leader],
                       stderr=(log := sandbox.dir + "/erase.log"))
-    wait_for("the seventh notice, after 140 s",
-             lambda: job.poll() is not None or text_of(log).count("has not finished") >= 7, every=1, seconds=200)
+    wait_for("the eighth notice about both members, after 160 s",
+             lambda: job.poll() is not None or text_of(log).count("has not finished") >= 16, every=1, seconds=220)
     slow.unlink()
     check(job.wait(60) == 0, text_of(log))
-    values.check_erased(node)
+    values.check_erased(*nodes)
