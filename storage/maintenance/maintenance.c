@@ -28,6 +28,13 @@ uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed,
                              trimmed > 0 ? MAINTENANCE_STEPS_MIN + 2 * cost : 0);
 }
 
+uint32_t maintenance_steps_for_deletions(const struct maintenance *maintenance,
+                                         const struct state_writer *writer)
+{
+    bool is_due = maintenance->removed_id < writer->written_at.forgotten_id;
+    return is_due ? 2 * writer->buffer.collection.keys.count / KEY_TABLES_STEP_ROWS : 0;
+}
+
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes)
 {
     segment_repair_open(&maintenance->repair, spare_bytes);

@@ -64,6 +64,11 @@ struct maintenance {
     uint64_t shrink_flushes; /* the flushes of the writer at that time */
 };
 
+/* Returns the further steps that are due after a flush of the writer's buffer while forgotten
+ * deletions wait for their removal: twice as many as its keys would take if all were deleted. */
+uint32_t maintenance_steps_for_deletions(const struct maintenance *maintenance,
+                                         const struct state_writer *writer);
+
 /* `spare_bytes` must stay free on the disk beside a segment that is rebuilt. */
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes);
 void maintenance_close(struct maintenance *maintenance);

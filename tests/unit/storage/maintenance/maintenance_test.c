@@ -98,4 +98,14 @@ TEST(the_check_before_the_first_deletion_does_not_wait_for_the_sealer)
     node_close(&node);
 }
 
+TEST(forgotten_deletions_are_removed_faster_than_new_ones_are_written)
+{
+    static struct maintenance maintenance;
+    static struct state_writer writer;
+    writer.buffer.collection.keys.count = 12000;
+    CHECK_NUMBER(maintenance_steps_for_deletions(&maintenance, &writer), 0);
+    writer.written_at.forgotten_id = 1;
+    CHECK(maintenance_steps_for_deletions(&maintenance, &writer) * KEY_TABLES_STEP_ROWS > 12000);
+}
+
 TEST_MAIN()
