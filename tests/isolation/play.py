@@ -46,6 +46,7 @@ class Play:
         self.findings = {}  # the first example of each kind of fault
         self.succeeded, self.count, self.foreign_write_names = set(), 0, []
         self.foreign_locks = []  # each exists in only one cluster
+        self.own_filters = set()  # A's consumers have reported these, and some name B's tags
 
     # ---- comparing ----
 
@@ -61,6 +62,8 @@ class Play:
         for path, left, right in [one for one in found if one[0] == "code"] or found:  # the rest follows from the code
             self.report("%s: %s differs" % (where, path), "%.300r and %.300r for %.600r" % (left, right, request))
         text = re.sub(r"[\w.-]+@south\b", "", repr(replies))  # A's own rejected reports have the names that A chose
+        for own in sorted(self.own_filters, key=len, reverse=True) if "'follows'" in text else ():
+            text = text.replace(repr(own)[1:], "")
         for name in set(re.findall(names.SECRET + r"[\w-]*", text)):
             if name not in repr(request):  # also finds what B happens to have in both clusters
                 self.report("%s: shows a name of B" % where, "%s for %.600r" % (name, request))

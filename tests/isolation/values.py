@@ -99,7 +99,9 @@ class Draw:
         watcher = dict(place, prefix=self.prefix(), **self.one(
             {}, {"failure": "no", "failed_at": 1, "live": 1}, {"expire_s": 9999}, {"sender": "north", "until_s": 1}))
         followed = [self.mostly(names.A_TERMS, names.B_TERMS + names.B_NAMES, 0.4) for _ in range(self.one(1, 1, 2))]
-        follower = dict(place, follows=bytes(8) + "".join(tag + "\0" for tag in followed).encode())
+        filter_text = "".join(tag + "\0" for tag in followed)
+        self.play.own_filters.add(filter_text)
+        follower = dict(place, follows=bytes(8) + filter_text.encode())
         tables = {"consumer": self.one(place, follower, follower, follower, dict(place, move=True),
                                        dict(place, hold_s=9), {"name": label}, {"name": "*", "suspect": True},
                                        {"name": label, "position": self.id(), "incomplete": True},
