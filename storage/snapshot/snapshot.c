@@ -2,6 +2,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "common/worker.h"
 #include "storage/file/disk_space.h"
 #include "storage/file/file_path.h"
 #include "storage/file/generation.h"
@@ -10,6 +11,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -32,20 +34,32 @@ static void reset(struct snapshot *snapshot)
 }
 
 /* A snapshot must not be what makes the disk full. */
-static enum err check_free_space(const struct snapshot *snapshot, const char *state_path)
+static bool has_room(const struct snapshot *snapshot)
 {
-    struct stat state = {0};
-    if (stat(state_path, &state) != 0)
-        return ERR_IO;
-    uint64_t needed = (uint64_t)state.st_size + 2ull * SEGMENT_BYTES_MAX + snapshot->spare_bytes;
-    return disk_space_is_free(snapshot->data_dir, needed) ? ERR_NONE : ERR_NOSPACE;
+    uint64_t needed = snapshot->state_bytes + 2ull * SEGMENT_BYTES_MAX + snapshot->spare_bytes;
+    return disk_space_is_free(snapshot->data_dir, needed);
+}
+
+/* Freeing the copy of state.db takes time in proportion to its size. That is left to its last
+ * close, in another thread, unless the next snapshot would need the space. */
+static enum err remove_files(const struct snapshot *snapshot)
+{
+    char path[PATH_BYTES_MAX];
+    path_join(path, sizeof path, snapshot->directory, "state.db");
+    int fd = has_room(snapshot) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    enum err err = generation_remove(snapshot->directory);
+    if (fd >= 0)
+        worker_close_in_background(fd);
+    return err;
 }
 
 static enum err begin(struct snapshot *snapshot, struct state_writer *writer)
 {
     char path[PATH_BYTES_MAX];
-    TRY(generation_remove(snapshot->directory));
-    TRY(check_free_space(snapshot, writer->state.store.path));
+    snapshot->state_bytes = disk_space_of_file(writer->state.store.path, "");
+    TRY(remove_files(snapshot));
+    if (!has_room(snapshot))
+        return ERR_NOSPACE;
     TRY(small_file_directory(snapshot->directory));
     TRY(small_file_directory(path_join(path, sizeof path, snapshot->directory, "log")));
     manifest_add(&snapshot->manifest, "state.db");
@@ -385,7 +399,7 @@ enum err snapshot_get(struct snapshot *snapshot, struct span id,
 enum err snapshot_drop(struct snapshot *snapshot)
 {
     reset(snapshot);
-    return generation_remove(snapshot->directory);
+    return remove_files(snapshot);
 }
 
 void snapshot_was_read(struct snapshot *snapshot, uint64_t end, uint64_t now_ms)

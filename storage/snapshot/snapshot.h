@@ -36,6 +36,7 @@ struct snapshot {
     char *directory;
     const char *data_dir; /* lent */
     uint64_t spare_bytes; /* must stay free on the disk */
+    uint64_t state_bytes; /* the size of state.db when the last snapshot began */
     bool is_disk_low;     /* the owner keeps this up to date */
     enum snapshot_phase phase;
     uint64_t begun_ms, used_ms, not_before_ms;

@@ -5,6 +5,7 @@
 #include "storage/snapshot/snapshot.h"
 
 #include <fcntl.h>
+#include <sys/inotify.h>
 
 static struct kit_snapshot *made; /* two sealed segments and one that is written */
 
@@ -332,6 +333,33 @@ TEST(a_snapshot_ends_where_it_is_wanted_to_or_later)
         CHECK(snapshot_get(&snapshot, SPAN(NULL, 0), &place, now, &ready) == rows[i].err);
         CHECK((snapshot.phase == SNAPSHOT_READY) == rows[i].stays);
     }
+}
+
+/* Drops a snapshot, and waits until its copy of state.db is freed. Returns true if a close freed
+ * it, rather than the unlink. */
+static bool is_freed_by_a_close(uint64_t spare_bytes)
+{
+    struct kit kit = kit_make();
+    SCOPED(snapshot) snapshot = {0};
+    struct inotify_event event = {0};
+    int events = inotify_init1(IN_CLOEXEC);
+    uint32_t seen = 0;
+    CHECK(snapshot_open(&snapshot, kit.dir, spare_bytes) == ERR_NONE);
+    kit_shell("mkdir %s/snapshot && echo value > %s/snapshot/state.db", kit.dir, kit.dir);
+    CHECK(inotify_add_watch(events, kit_path(&kit, "snapshot/state.db"), IN_ALL_EVENTS) >= 0);
+    CHECK(snapshot_drop(&snapshot) == ERR_NONE);
+    CHECK(access(snapshot.directory, F_OK) != 0);
+    while (!(seen & IN_DELETE_SELF) && read(events, &event, sizeof event) > 0)
+        seen |= event.mask;
+    close(events);
+    kit_drop(&kit);
+    return seen & IN_OPEN;
+}
+
+TEST(the_copy_of_the_state_is_freed_in_the_background_unless_its_space_is_needed)
+{
+    CHECK(is_freed_by_a_close(0));
+    CHECK(!is_freed_by_a_close(UINT64_MAX / 2));
 }
 
 /* ---- manifest ------------------------------------------------------------------------------- */
