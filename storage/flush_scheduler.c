@@ -74,8 +74,8 @@ static void start_flush(struct flush_scheduler *scheduler)
     struct state_writer *writer = scheduler->writer;
     scheduler->steps_due = maintenance_steps_for_buffer(
         segment_set_count_unindexed(scheduler->segments),
-        segment_purge_backlog(scheduler->segments, writer), &writer->buffer);
-    scheduler->steps_due += maintenance_steps_for_deletions(scheduler->maintenance, writer);
+        segment_purge_backlog(scheduler->segments, writer),
+        scheduler->maintenance->removed_id < writer->written_at.forgotten_id, &writer->buffer);
     if (!writer->frozen.dirty) /* a flush that is repeated takes nothing from the buffer */
         flush_pace_shrink_backlog(&scheduler->pace, backlog_bytes(writer));
     state_writer_begin_flush(writer, scheduler->segments, clock_now_ms());

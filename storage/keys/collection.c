@@ -151,8 +151,7 @@ enum err collection_decode(const struct state_key *row, struct change *change)
 struct merge {
     const struct collection *collection;
     struct state_keys *keys;
-    struct span
-        *pending; /* the keys in memory, as a heap; one of both collections is there twice */
+    struct span *pending; /* a heap of the keys in memory, once for each collection */
     uint32_t count;
     struct span stored_key; /* the next one of state.db; empty: no more */
     struct state_key stored_row;

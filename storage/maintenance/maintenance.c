@@ -18,21 +18,15 @@ uint32_t maintenance_steps(uint32_t files, uint64_t taken)
 }
 
 /* A trim has two rows to handle for each key: its value in the segment, and the value that it
- * replaced (past_values.h). It has one for each tag (trimmed_tags.h). */
-uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed,
+ * replaced (past_values.h). It has one for each tag (trimmed_tags.h). A deletion is one row. */
+uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed, bool is_forgetting,
                                       const struct state_buffer *buffer)
 {
-    uint32_t cost = 2 * buffer->collection.keys.count / KEY_TABLES_STEP_ROWS +
-                    buffer->tags.count / TRIMMED_TAGS_STEP;
+    uint32_t key_rows = (trimmed > 0 ? 2 : 0) + (is_forgetting ? 1 : 0);
+    uint32_t cost = key_rows * buffer->collection.keys.count / KEY_TABLES_STEP_ROWS +
+                    (trimmed > 0 ? buffer->tags.count / TRIMMED_TAGS_STEP : 0);
     return (uint32_t)max_u64(maintenance_steps(unsealed + trimmed, buffer->bytes),
-                             trimmed > 0 ? MAINTENANCE_STEPS_MIN + 2 * cost : 0);
-}
-
-uint32_t maintenance_steps_for_deletions(const struct maintenance *maintenance,
-                                         const struct state_writer *writer)
-{
-    bool is_due = maintenance->removed_id < writer->written_at.forgotten_id;
-    return is_due ? 2 * writer->buffer.collection.keys.count / KEY_TABLES_STEP_ROWS : 0;
+                             MAINTENANCE_STEPS_MIN + 2 * cost);
 }
 
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes)

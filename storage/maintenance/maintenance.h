@@ -44,8 +44,9 @@ uint32_t maintenance_steps(uint32_t files, uint64_t taken);
 
 /* The same for a flush of `buffer`, while `unsealed` files wait to be sealed and `trimmed` ones to
  * be deleted. The work of a trim grows with the keys and tags, however small their changes are. It
- * gets twice the steps that trimming this buffer will take, so no writer can outrun it. */
-uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed,
+ * gets twice the steps that trimming this buffer will take, so no writer can outrun it. The same
+ * holds for the removal of forgotten deletions, while `is_forgetting`. */
+uint32_t maintenance_steps_for_buffer(uint32_t unsealed, uint32_t trimmed, bool is_forgetting,
                                       const struct state_buffer *buffer);
 
 struct maintenance {
@@ -63,11 +64,6 @@ struct maintenance {
     bool has_removed;        /* rows of deletions, since the free pages were counted */
     uint64_t shrink_flushes; /* the flushes of the writer at that time */
 };
-
-/* Returns the further steps that are due after a flush of the writer's buffer while forgotten
- * deletions wait for their removal: twice as many as its keys would take if all were deleted. */
-uint32_t maintenance_steps_for_deletions(const struct maintenance *maintenance,
-                                         const struct state_writer *writer);
 
 /* `spare_bytes` must stay free on the disk beside a segment that is rebuilt. */
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes);

@@ -1,6 +1,8 @@
 /* What waits in the state thread is bounded under any load. */
 #include "storage/maintenance/maintenance.h"
+#include "storage/keys/deleted_keys.h"
 #include "tests/kit/node_kit.h"
+#include "tests/kit/storage_kit.h"
 
 enum { MIB = 1 << 20, FILE_BYTES = 64 << 20 };
 
@@ -57,7 +59,8 @@ static uint64_t most_trimmed_files(uint32_t keys, uint64_t size)
         written += keys;
         uint64_t files = written / file_keys - deleted;
         most = max_u64(most, files);
-        steps = files > 0 ? steps + maintenance_steps_for_buffer(0, (uint32_t)files, &buffer) : 0;
+        steps = files > 0 ? steps + maintenance_steps_for_buffer(0, (uint32_t)files, false, &buffer)
+                          : 0;
         deleted += min_u64(files, steps / file_steps);
         steps %= file_steps;
     }
@@ -98,14 +101,27 @@ TEST(the_check_before_the_first_deletion_does_not_wait_for_the_sealer)
     node_close(&node);
 }
 
+/* The steps after one flush remove twice as many deletions as it can have added. */
 TEST(forgotten_deletions_are_removed_faster_than_new_ones_are_written)
 {
-    static struct maintenance maintenance;
-    static struct state_writer writer;
-    writer.buffer.collection.keys.count = 12000;
-    CHECK_NUMBER(maintenance_steps_for_deletions(&maintenance, &writer), 0);
-    writer.written_at.forgotten_id = 1;
-    CHECK(maintenance_steps_for_deletions(&maintenance, &writer) * KEY_TABLES_STEP_ROWS > 12000);
+    enum { KEYS = 12000 };
+    const struct state_buffer buffer = {.collection.keys.count = KEYS};
+    struct kit kit = kit_make();
+    struct state state = {0};
+    bool done = false;
+    CHECK(state_open(&state, kit_path(&kit, "state.db")) == ERR_NONE);
+    CHECK(state_begin(&state) == ERR_NONE && key_tables_create(&state.tables) == ERR_NONE);
+    for (uint64_t id = 1; id <= 2 * KEYS; id++) {
+        const struct key_row row = {.id = id, .key = SPAN(&id, sizeof id)};
+        CHECK(key_tables_write(&state.tables, KEY_DELETION_ADD, &row) == ERR_NONE);
+    }
+    CHECK(store_commit(&state.store) == ERR_NONE);
+    for (uint32_t steps = maintenance_steps_for_buffer(0, 0, true, &buffer); steps-- > 0 && !done;)
+        CHECK(deleted_keys_remove(&state.tables, 2 * KEYS, &done) == ERR_NONE);
+    CHECK(done);
+    CHECK_NUMBER(maintenance_steps_for_buffer(0, 0, false, &buffer), MAINTENANCE_STEPS_MIN);
+    state_close(&state);
+    kit_drop(&kit);
 }
 
 TEST_MAIN()
