@@ -5,8 +5,10 @@ import re
 import signal
 from typing import Any
 
+import pytest
 from kit.backups import restored
 from kit.checkpoints import Consumer, Maker
+from kit.clocks import lead
 from kit.commands import CHANGEAGENT, check_exit, command, command_at, execute
 from kit.consumers import place, wait_position
 from kit.credentials import expect_denied, expect_done, patient_node, sign
@@ -19,7 +21,8 @@ from kit.harness import PATIENCE_S, Sandbox, check, has_long_form, log_of, long_
 from kit.keys import Watcher, expect, request, set_settings, try_put
 from kit.members import add_node, empty_cluster, id_of, member, words_to_add
 from kit.nodes import kill_process, wait_level
-from kit.releases import VERSION_1_0, older_programs, other_release, start_with
+from kit.releases import VERSION_1_0, VERSION_1_4, older_programs, other_release, start_with
+from kit.retention import put_large, segments, wait_first_id
 from kit.shell import Shell
 from kit.stages import Fleet, staged, start_fleet, version
 from kit.sync import PREFIX, Target
@@ -277,6 +280,38 @@ def test_a_member_of_1_0_prevents_it_and_a_sync_of_1_0_does_not_notice(sandbox: 
     check(text_of(reloads) == "\n", "sync has reloaded")
     values.put(new[0], {"app/later": 40})
     target.wait_files(files_of(values))
+
+
+@long_only
+@pytest.mark.parametrize("leader", ["old", "new"])
+def test_members_of_1_4_and_of_this_release_trim_and_erase_together(sandbox: Sandbox, leader: str) -> None:
+    old, new, absent = nodes = sandbox.cluster(3, start=False).nodes
+    programs = older_programs(VERSION_1_4)
+    start_with(programs, [old])
+    new.start()
+    absent.start()
+    leader_first(nodes)
+    first, second = (old, new) if leader == "old" else (new, old)
+    lead(nodes, first)
+    values = Values().fill(first)
+    absent.stop()
+    oldest = segments(first)[0]
+    put_large(first.places()["api"], 20)
+    for _ in range(1000):
+        values.put(first, {"": 40})
+    set_settings(first, peer_records=1000, min_records=2)
+    wait_first_id([old, new], lambda first_id: first_id > 1, "the trim")
+    wait_for("the deletion of a segment", lambda: oldest not in segments(old) + segments(new), every=0.1)
+    start_with(programs if first is new else os.path.dirname(CHANGEAGENT), [absent])  # not the leader's release
+    wait_for("the snapshot", lambda: "event=snapshot_installed" in log_of(absent), every=0.1)
+    for node, program in (second, CHANGEAGENT), (first, os.path.join(programs, "changeagent")):
+        values.fill(first)
+        execute(program, "cluster", "erase-history", "--yes", "--force", "-e", node.places()["api"], code=0)
+        values.check_erased(*nodes)
+    check(wait_leader(nodes) is first, "the leader has changed")
+    for node in nodes:
+        node.stop()
+        check(verify(node.data) == 0, f"{node.name} is corrupt")
 
 
 def write_randomly(chance: random.Random, values: Values, node: Any) -> None:
