@@ -36,6 +36,8 @@ enum { ROW_HEAD_BYTES = 32 };
     " rowid <= coalesce((SELECT rowid FROM " table " WHERE key = ?1), 0x7fffffffffffffff)"   \
     " ORDER BY rowid DESC"
 
+#define WALK "SELECT key, id, removed, row, crc, rowid FROM keys WHERE rowid > ?1 ORDER BY rowid"
+
 #define STATEMENTS(table)                                                                      \
     table, SELECT(table) " WHERE key = ?1", NEIGHBOURS(table),                                 \
         SELECT(table) " ORDER BY rowid DESC LIMIT 1", SELECT(table) IN_ORDER, VERSIONS(table), \
@@ -107,6 +109,20 @@ static enum err read_one(struct key_reader *reader, sqlite3_stmt *read, struct s
     row->row = bytes_span(&reader->found);
     sqlite3_reset(read);
     return err;
+}
+
+/* Rowids have no checksum. Deletions leave gaps between them, but so does a corrupt pointer to a
+ * page, so a gap is verified by a search from its other side. */
+static enum err check_rowid(struct key_reader *reader, sqlite3_stmt *before, uint64_t previous,
+                            uint64_t rowid)
+{
+    bool found;
+    if (rowid <= previous + 1)
+        return rowid > previous ? ERR_NONE : ERR_CORRUPT;
+    sqlite3_reset(before);
+    bind_u64(before, 1, rowid);
+    TRY(store_step(reader->store, before, &found));
+    return column_u64(before, 0) <= previous ? ERR_NONE : ERR_CORRUPT;
 }
 
 /* ---- public, in header order ----------------------------------------------------------------- */
@@ -202,4 +218,33 @@ void key_reader_end(struct key_reader *reader)
     reader->scan = NULL;
     reader->key = (struct span){0};
     reader->row = (struct state_key){0};
+}
+
+enum err key_reader_walk(struct key_reader *reader, struct stored_walk *walk, stored_visitor *visit,
+                         void *owner)
+{
+    SCOPED_STATEMENT *version = NULL; /* stays active, and so holds one read transaction */
+    SCOPED_STATEMENT *rows = NULL;
+    SCOPED_STATEMENT *before = NULL;
+    bool found;
+    TRY(store_prepare(reader->store, "PRAGMA schema_version", &version));
+    TRY(store_prepare(reader->store, WALK, &rows));
+    TRY(store_prepare(reader->store, "SELECT max(rowid) FROM keys WHERE rowid < ?1", &before));
+    TRY(store_step(reader->store, version, &found));
+    if (walk->schema_version != column_u64(version, 0)) /* a VACUUM may have changed the rowids */
+        *walk = (struct stored_walk){.schema_version = column_u64(version, 0)};
+    bind_u64(rows, 1, walk->rowid);
+    for (;;) {
+        TRY(store_step(reader->store, rows, &found));
+        if (!found)
+            return ERR_NONE;
+        struct state_key row = row_of(rows);
+        TRY(check_row(rows, &row));
+        TRY(check_rowid(reader, before, walk->rowid, column_u64(rows, ROWID)));
+        walk->rowid = column_u64(rows, ROWID);
+        enum err err = visit(owner, column_blob(rows, KEY), &row);
+        if (err == ERR_BUSY) /* tests the search with which the next call will begin */
+            TRY(key_reader_find(reader, column_blob(rows, KEY), &row));
+        TRY(err);
+    }
 }

@@ -52,4 +52,17 @@ MUST_USE enum err key_reader_begin_stored(struct key_reader *reader, struct span
 MUST_USE enum err key_reader_next(struct key_reader *reader);
 void key_reader_end(struct key_reader *reader);
 
+/* The position of a walk through the table `keys`. Zeroed, it is the beginning. */
+struct stored_walk {
+    uint64_t rowid, schema_version;
+};
+
+typedef enum err stored_visitor(void *owner, struct span key, const struct state_key *row);
+
+/* Visits the rows of `keys` in the order in which they are stored, until `visit` returns an error.
+ * After ERR_BUSY, the next call continues. The walk may repeat rows, and misses only those that are
+ * added after its first call: an update keeps the rowid. */
+MUST_USE enum err key_reader_walk(struct key_reader *reader, struct stored_walk *walk,
+                                  stored_visitor *visit, void *owner);
+
 #endif

@@ -159,21 +159,64 @@ static void read_values(struct world *world)
     }
 }
 
+static void run_job(struct world *world)
+{
+    flush_job_run(&world->writer.job);
+    if (draw(world, 2) == 0 && current_index_is_building(&world->index))
+        current_index_step(&world->index, 0); /* the keys are both in memory and in the table */
+    CHECK_NUMBER(state_writer_end(&world->writer, 0), ERR_NONE);
+}
+
+/* SQLite may close the gaps between rowids in a VACUUM, but not every version does. */
+#define RENUMBER                                                               \
+    "CREATE TABLE old AS SELECT * FROM keys ORDER BY rowid; DELETE FROM keys;" \
+    "INSERT INTO keys SELECT * FROM old ORDER BY rowid; DROP TABLE old"
+
+/* Does what maintenance does to the table, none of which changes a current value. */
+static void disturb_table(struct world *world)
+{
+    struct state *state = &world->writer.state;
+    struct state_key row;
+    char name[16];
+    uint32_t kind = draw(world, 20);
+    snprintf(name, sizeof name, "%u", draw(world, KEYS));
+    CHECK_NUMBER(state_keys_read(&state->keys, SPAN_TEXT(name), &row), ERR_NONE);
+    if (row.id != 0)
+        CHECK_NUMBER(state_keys_put(&state->keys, SPAN_TEXT(name), &row), ERR_NONE);
+    if (kind < 10)
+        CHECK_NUMBER(store_run(&state->store, "DELETE FROM keys WHERE removed"), ERR_NONE);
+    if (kind < 5)
+        CHECK_NUMBER(store_run(&state->store, "PRAGMA incremental_vacuum"), ERR_NONE);
+    if (kind < 2)
+        CHECK_NUMBER(store_run(&state->store, RENUMBER), ERR_NONE);
+}
+
+static void continue_pass(struct world *world)
+{
+    struct current_index *index = &world->index;
+    for (uint32_t i = draw(world, 40); i > 0 && current_index_is_building(index); i--) {
+        if (!index->is_sorting && !state_writer_is_busy(&world->writer) && draw(world, 8) == 0)
+            disturb_table(world);
+        current_index_step(index, 0);
+    }
+}
+
 static void take_step(struct world *world, uint32_t step)
 {
     struct segment_set *segments = &world->node.segments;
     uint32_t kind = draw(world, 100), phase = step / 250 % 6;
     if (kind < 65)
         put_changes(world, phase % 2 == 1 ? 3 : KEYS); /* a few busy keys outdate many rows */
+    else if (kind < 69 && state_writer_is_busy(&world->writer))
+        run_job(world);
     else if (kind < 67)
-        CHECK_NUMBER(state_writer_flush(&world->writer, segments, 0), ERR_NONE);
+        state_writer_begin_flush(&world->writer, segments, 0);
     else if (kind < 75)
         segments->first_id = max_u64(segments->first_id, segments->last_id + 1 - draw(world, 5));
     else if (kind < 85 && phase != 4)
         read_values(world);
     else
-        for (uint32_t i = draw(world, 40); i > 0 && current_index_is_building(&world->index); i--)
-            current_index_step(&world->index, 0);
+        continue_pass(world);
     world->most_runs = max_u64(world->most_runs, world->index.tags.newest_run);
 }
 
@@ -240,6 +283,20 @@ static uint64_t count_proposals(struct world *world, struct span term)
     for (uint64_t id = 0; id != UINT64_MAX; count += key.size > 0)
         CHECK_NUMBER(tag_index_find(&world->index.tags, term, id, &id, &key), ERR_NONE);
     return count;
+}
+
+TEST(the_index_does_not_name_a_key_whose_deletion_is_only_in_memory)
+{
+    struct world *world = world_open(1);
+    while (world->keys[0].id == 0 || world->keys[0].tags.count == 0)
+        put_changes(world, 1);
+    const struct span tag = world->keys[0].tags.at[0];
+    CHECK_NUMBER(state_writer_flush(&world->writer, &world->node.segments, 0), ERR_NONE);
+    while (world->keys[0].id != 0)
+        put_changes(world, 1);
+    build(world);
+    CHECK_NUMBER(count_proposals(world, tag), 0);
+    world_close(world);
 }
 
 TEST(a_query_removes_the_outdated_changes_of_a_busy_key)

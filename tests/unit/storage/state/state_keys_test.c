@@ -149,6 +149,56 @@ TEST(a_bit_that_is_another_is_found_or_hides_nothing)
     kit_drop(&kit);
 }
 
+struct visits {
+    uint64_t ids; /* a bit for each */
+    uint32_t count, per_call;
+};
+
+static enum err visit(void *owner, struct span key, const struct state_key *row)
+{
+    struct visits *visits = owner;
+    CHECK(span_is(row->row, "a row"));
+    visits->ids |= 1ull << (row->id - 1);
+    CHECK(++visits->count <= 2 * KEYS);
+    return visits->count % visits->per_call == 0 ? ERR_BUSY : ERR_NONE;
+}
+
+/* Returns true if the walk ends without an error, but has missed a key. */
+static bool walk_misses_a_key(const char *path, uint32_t per_call)
+{
+    SCOPED(state) state = {0};
+    struct stored_walk walk = {0};
+    struct visits visits = {.per_call = per_call};
+    enum err err = state_open_reader(&state, path);
+    if (err == ERR_NONE)
+        while ((err = key_reader_walk(&state.keys.rows, &walk, visit, &visits)) == ERR_BUSY)
+            continue;
+    CHECK(err == ERR_NONE || err == ERR_CORRUPT);
+    return err == ERR_NONE && visits.ids != (1ull << KEYS) - 1;
+}
+
+/* A page whose count of cells is too low looks like one from which rows were deleted. */
+TEST(a_walk_reports_a_flipped_bit_unless_only_the_check_can_find_it)
+{
+    struct kit kit = kit_make();
+    struct names *names = bytes_zeroed(1, sizeof *names);
+    const char *path = kit_path(&kit, "state.db");
+    fill(&kit, names);
+    for (uint32_t i = 0; i < PAGES * 24; i++) {
+        long at = i % 24 < 16 ? i % 24 : KEYS_PAGE - (i % 24 - 15); /* or the last cell */
+        long place = (1 + i / 24) * KEYS_PAGE + at;
+        for (uint8_t bit = 1; bit <= 16; bit *= 4) {
+            flip(path, place, bit);
+            if (walk_misses_a_key(path, 1 + i % 3) &&
+                (at != 4 || state_check_file(path) == ERR_NONE))
+                fail_msg("bit %u of byte %ld of page %u hides a key", bit, at, 1 + i / 24);
+            flip(path, place, bit);
+        }
+    }
+    bytes_free(names);
+    kit_drop(&kit);
+}
+
 /* One bit of a record tells a BLOB from a TEXT with the same bytes, which no search would find. */
 TEST(a_key_that_has_become_a_text_is_found_in_the_table_and_in_the_index)
 {
