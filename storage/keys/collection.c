@@ -176,8 +176,6 @@ static void gather_pending_keys(struct merge *merge, const struct collection_pag
         merge->pending =
             bytes_resize(merge->pending, merge->count + at->keys.count, sizeof *merge->pending);
         for (uint32_t number = 0; number < at->keys.count; number++) {
-            if (page->pending_to != 0 && at->entries[number].id > page->pending_to)
-                continue;
             struct span key = string_table_text(&at->keys, number);
             if (span_starts_with(key, page->prefix) && span_compare(key, page->after) > 0)
                 merge->pending[merge->count++] = key;

@@ -79,9 +79,6 @@ struct collection_page {
     enum err (*select)(void *owner, struct span key, struct state_key *row);
     void *owner;
     uint64_t deletions_above; /* `select` needs no deletion up to this id */
-    /* Unless 0, newer changes are ignored while they are only in memory, which saves sorting them.
-     * The page may then have an earlier row of their key. */
-    uint64_t pending_to;
     bool shows_deletions;
     /* The result, with the rows in *rows. *next is a key with the prefix after which to continue,
      * or else `after`; a client must not learn any other key from it. */

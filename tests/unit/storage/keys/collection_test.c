@@ -137,25 +137,6 @@ TEST(a_collection_is_a_table_of_the_newest)
     node_close(&node);
 }
 
-TEST(a_scan_can_ignore_the_newer_keys_in_memory)
-{
-    struct node node;
-    struct table table = {0};
-    SCOPED(bytes) rows = {0};
-    SCOPED(bytes) next = {0};
-    node_open(&node, 1);
-    for (uint32_t number = 0; number < 5; number++)
-        put_key(&node, &table, number, false);
-    struct collection_page page = {.limit = KEYS,
-                                   .bytes = COLLECTION_BYTES_MAX,
-                                   .rows = &rows,
-                                   .next = &next,
-                                   .pending_to = table.id[2]};
-    CHECK(collection_scan(&node.flush.collection, &node.state.keys, &page) == ERR_NONE);
-    CHECK(page.at_end && page.count == 3);
-    node_close(&node);
-}
-
 /* R9: after put, put, delete of one key the collection is empty and the log holds three changes. */
 TEST(a_deleted_key_is_gone_and_its_changes_stay)
 {
