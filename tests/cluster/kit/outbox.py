@@ -37,7 +37,15 @@ INSERT INTO changeagent.outbox (id) OVERRIDING SYSTEM VALUE VALUES (0);
 VACUUM ANALYZE changeagent.outbox;
 DELETE FROM changeagent.outbox;
 """
-# The role of docs/install.md, with the grant for parking.
+# What grant_relay grants, for the schemas of releases that lack it.
+GRANTS = """GRANT USAGE ON SCHEMA changeagent TO "changeagent-outbox";
+GRANT SELECT, DELETE ON changeagent.outbox TO "changeagent-outbox";
+GRANT SELECT, INSERT, UPDATE ON changeagent.relay TO "changeagent-outbox";
+GRANT SELECT ON changeagent.tables TO "changeagent-outbox";
+GRANT EXECUTE ON FUNCTION changeagent.digests, changeagent.reserve, changeagent.resend,
+    changeagent.begin_comparison, changeagent.end_comparison TO "changeagent-outbox";
+"""
+# A role with only the grants that the outbox and parking need.
 ROLE = """CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA changeagent TO relay;
 GRANT SELECT, DELETE ON changeagent.outbox TO relay;
 GRANT SELECT, INSERT, UPDATE ON changeagent.relay, changeagent.rejected TO relay;"""
@@ -64,6 +72,8 @@ def older_relay():
 
 
 def recipe(page, word):
+    if word == "GRANT USAGE":
+        return GRANTS
     return next(block for block in blocks(page, "sql") if word in block)
 
 

@@ -5,7 +5,7 @@ from urllib.parse import quote
 from kit.changes import changes_of
 from kit.commands import endpoints_of, execute
 from kit.harness import PATIENCE_S, check, wait_for
-from kit.outbox import IN_USE, RELAY, Postgres, Relay, recipe, schema_of
+from kit.outbox import GRANTS, IN_USE, RELAY, Postgres, Relay, recipe, schema_of
 
 PAGE = "docs/postgresql.md"
 EQUAL, DIFFERENT, CANNOT_TELL = 0, 1, 2
@@ -22,7 +22,7 @@ class Shop(Postgres):
             self.sql('CREATE ROLE owner LOGIN; CREATE ROLE app LOGIN; CREATE ROLE "changeagent-outbox" LOGIN',
                      "postgres")
         self.sql("CREATE DATABASE %s OWNER owner ENCODING '%s' TEMPLATE template0" % (database, encoding), "postgres")
-        self.own(schema_of(schema) + recipe(PAGE, "GRANT USAGE") +
+        self.own(schema_of(schema) + (recipe(PAGE, "grant_relay") if schema == RELAY else GRANTS) +
                  "RESET ROLE;" + in_use * (schema == RELAY), database)
 
     def own(self, text, database="shop"):

@@ -8,7 +8,7 @@ from kit.changes import changes_of
 from kit.commands import execute
 from kit.harness import check
 from kit.nodes import one_node, wait_level
-from kit.outbox import PROGRAMS, RELAY, Session, recipe, schema_of
+from kit.outbox import GRANTS, PROGRAMS, RELAY, Session, recipe, schema_of
 from kit.tables import PAGE, PRICE, PUBLISH, Shop, check_prices
 
 SECRET = PRICE % 3 + "UPDATE price SET cost = 'SECRET';" + PUBLISH
@@ -72,6 +72,13 @@ ATTACH = """CREATE TRIGGER {name} AFTER INSERT OR UPDATE ON {table} FOR EACH ROW
                         '{{cost,id,tenant}}', '{{id}}', '{known_as}');"""
 NAME = "SELECT 'changeagent_' || left(encode(sha256('%s/*/price/*'), 'hex'), 12)"
 TABLES = "SELECT pattern, columns FROM changeagent.tables WHERE broken IS NULL"
+# Every grant in our schema that a role holds itself. PUBLIC is the role 0.
+HELD = """SELECT name, privilege_type, is_grantable FROM (
+    SELECT nspname, nspacl, oid FROM pg_namespace UNION ALL SELECT relname, relacl, relnamespace FROM pg_class
+    UNION ALL SELECT proname, proacl, pronamespace FROM pg_proc) AS objects (name, acl, schema), aclexplode(acl)
+WHERE schema = 'changeagent'::regnamespace AND grantee = coalesce((SELECT oid FROM pg_roles WHERE rolname = $$%s$$), 0)
+ORDER BY 1, 2"""
+GRANT_RELAY = "SELECT changeagent.grant_relay($$%s$$);"
 ONLY_PRICE = "shop/*/price/*|{eur,id,tenant}"
 
 
@@ -79,7 +86,7 @@ def restore(sandbox, shop, *flags):
     saved = sandbox.dir + "/shop.dump"
     execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved, shop.place(), code=0)
     execute(PROGRAMS + "pg_restore", "--clean", "-1", *flags, "-d", shop.place(), saved, code=0)
-    shop.own(recipe(PAGE, "GRANT USAGE"))
+    shop.own(recipe(PAGE, "grant_relay"))
 
 
 def attempt(shop, role, text):
@@ -259,3 +266,46 @@ def test_forced_row_level_security_stays_in_force(sandbox):
         shop.wait_backfilled()
         check_prices(shop, node)
         check(shop.own("SELECT count(*) FROM price") == "2", "the application sees the rows of others")
+
+
+def test_grant_relay_gives_the_listed_grants_to_exactly_the_named_role(sandbox):
+    with Shop() as shop:
+        shop.own(GRANTS.replace('"changeagent-outbox"', "app"))
+        listed, public = shop.sql(HELD % "app"), shop.sql(HELD % "public")
+        check(len(listed.splitlines()) == 12, listed)
+        for name in "Relay", "relay", "a.b@c d", "10", "-", "PUBLIC", "current_user", 'x"; --%s\'', "ü":
+            shop.sql('CREATE ROLE "%s"' % name.replace('"', '""'))
+            check(shop.sql(HELD % name) == "", name + " has the grants of another role")
+            shop.own(GRANT_RELAY % name * 2)
+            check(shop.sql(HELD % name) == listed, name)
+        for argument in "'public'", "'nobody'", "''", "NULL", "'\"app\"'":
+            said = shop.try_sql("SELECT changeagent.grant_relay(%s)" % argument).stderr
+            check("there is no role with the name " + argument in said, said)
+        check(shop.sql(HELD % "public") == public, "every role has got a grant")
+
+
+@pytest.mark.parametrize("flags", [[], ["--no-acl"]], ids=["acl", "no-acl"])
+def test_grant_relay_grants_nothing_unless_its_caller_may_grant_everything(sandbox, flags):
+    """Without grants in the dump, every role may execute the functions, and a GRANT on them only warns."""
+    with Shop() as shop:
+        shop.sql("CREATE ROLE publisher; CREATE ROLE relay; SELECT changeagent.set_owner('publisher')")
+        execute(PROGRAMS + "pg_dump", "-Fc", "-f", sandbox.dir + "/dump", shop.place(), code=0)
+        execute(PROGRAMS + "pg_restore", "--clean", "-1", *flags, "-d", shop.place(), sandbox.dir + "/dump", code=0)
+        shop.sql("GRANT USAGE ON SCHEMA changeagent TO app, publisher")
+        for caller, grant in ("app", "USAGE"), ("publisher", "USAGE"), ("owner", "EXECUTE"):
+            said = shop.try_sql("SET ROLE %s;" % caller + GRANT_RELAY % "relay").stderr
+            check("%s may not grant %s on changeagent" % (caller, grant) in said and "superuser" in said, said)
+            check(shop.sql(HELD % "relay") == "", "some grants have stayed")
+        shop.sql("GRANT publisher TO owner")
+        shop.own(GRANT_RELAY % "relay")
+        shop.sql(GRANT_RELAY % "changeagent-outbox")
+        check(shop.sql(HELD % "relay") == shop.sql(HELD % "changeagent-outbox") != "", shop.sql(HELD % "relay"))
+
+
+def test_the_role_of_grant_relay_serves_an_outbox_without_published_tables(sandbox):
+    node = wait_level(one_node(sandbox))
+    with Shop() as shop:
+        shop.own("INSERT INTO changeagent.outbox (key, data) VALUES ('k', 'v')")
+        shop.relay(sandbox, [node])
+        shop.wait_empty()
+        check([change["key"] for change in changes_of(node)] == ["k"], changes_of(node))
