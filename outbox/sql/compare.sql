@@ -32,6 +32,8 @@ BEGIN
         RAISE '%', t.broken;
     ELSIF (t.fingerprint = expected) IS NOT TRUE THEN
         RAISE object_in_use USING MESSAGE = 'the table was altered, or the database was restarted; try again';
+    ELSIF t.tracking = 'due' THEN  -- a comparison would find the migration's differences, and withdraw the proof
+        RAISE object_in_use USING MESSAGE = 'the table is in use, so its migration is not tracked yet; try again';
     END IF;
     RETURN t;
 END $$;
@@ -133,10 +135,12 @@ BEGIN
 END $$;
 
 -- Returns the time at which the comparison begins. It will cover the writes that were skipped so far.
+-- It also calls track_migration with the owner's rights, so that the relay needs no grant for that.
 CREATE OR REPLACE FUNCTION changeagent.begin_comparison(name text) RETURNS text LANGUAGE sql AS $$
     SELECT changeagent.check_caller();
     SELECT changeagent.complete_restore();
     UPDATE changeagent.skipped SET seen_at = now() WHERE pattern = name AND seen_at > now();
+    SELECT changeagent.track_migration(name);
     SELECT now()::text
 $$;
 

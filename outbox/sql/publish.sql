@@ -112,6 +112,7 @@ DECLARE
     trigger name := changeagent.trigger_name(pattern);
     examined record := changeagent.examine(rel);
     earlier changeagent.tables;
+    has_list boolean := columns IS NOT NULL;
     named text[];
     summary text;
     for_replicas text;
@@ -141,6 +142,7 @@ BEGIN
     columns := ARRAY(SELECT DISTINCT unnest(named || coalesce(columns, earlier.columns, changeagent.columns_of(rel)))
                      COLLATE "C" ORDER BY 1);
     PERFORM changeagent.check_templates(rel, key, tag, columns), changeagent.check_inserts();
+    PERFORM changeagent.note_choice(pattern, rel, earlier.server, columns) WHERE has_list;
     summary := format('%s has the tag %s and the columns %s', pattern, tag, array_to_string(columns, ', '))
         || concat((SELECT '; the table is also published as ' || string_agg(t.pattern, ' and ')
                    FROM changeagent.tables AS t WHERE t.rel = rel AND t.pattern <> pattern));
@@ -166,7 +168,7 @@ BEGIN
     -- The proof that the table was equal holds only if the triggers have seen every write since.
     INSERT INTO changeagent.published AS p VALUES (pattern, trigger, rel, key, tag, examined.primary_key, columns)
     ON CONFLICT ON CONSTRAINT published_pkey DO UPDATE SET table_name = excluded.table_name, key = key, tag = tag,
-        primary_key = excluded.primary_key, columns = columns,
+        primary_key = excluded.primary_key, columns = columns, asked_for = NULL,
         compared_at = NULL, differences = NULL, compared_fingerprint = NULL, compared_history = NULL,
         equal_in = CASE WHEN earlier.repairs_itself AND earlier.columns IS NOT NULL THEN p.equal_in END;
     PERFORM changeagent.fix_currency() WHERE 'money'::regtype = ANY (changeagent.types_of(rel, columns));
@@ -231,7 +233,7 @@ BEGIN
     END IF;
     PERFORM changeagent.drop_triggers(changeagent.trigger_name(pattern)) FROM unnest(patterns) AS pattern;
     UPDATE changeagent.published SET columns = NULL, compared_at = NULL, differences = NULL,
-        asked_at = NULL, may_delete = NULL, outcome = NULL
+        asked_at = NULL, may_delete = NULL, outcome = NULL, new_columns = NULL
     WHERE pattern = ANY (patterns) AND columns IS NOT NULL;
     RETURN format('the keys of %s stay in the log until changeagent-outbox --repair deletes them',
                   array_to_string(patterns, ' and '));

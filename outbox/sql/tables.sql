@@ -74,35 +74,26 @@ END $$;
 -- The fingerprint also changes with what in the catalog can change rows without the trigger: a rewrite, a
 -- partition, a column, a label, or a trigger or grant that was missing for a while. It says that a comparison
 -- is due. It includes the time of a request for a repair, so that no older comparison can answer that.
+--
+-- `tracking` is 'due' while track_migration has work, and 'waiting' while that needs an equal comparison first.
+-- The relay of an earlier release sees a request in both cases, and so calls begin_comparison.
 CREATE OR REPLACE VIEW changeagent.tables AS
 WITH subscribed AS (  -- early versions of PostgreSQL 13 let only a superuser read pg_subscription.oid
     SELECT srrelid FROM pg_subscription_rel, pg_stat_subscription AS named, pg_subscription AS s
     WHERE subid = srsubid AND s.subname = named.subname AND subenabled)
 SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfills,
-    CASE WHEN columns IS NULL THEN NULL
-         WHEN rel IS NULL THEN 'the table or its trigger was dropped; call changeagent.publish or unpublish'
-         WHEN (SELECT bool_or(NOT is_trusted) FROM changeagent.triggers AS t
-               WHERE t.rel = triggers.rel AND t.trigger = p.trigger)
-             THEN 'another role than the owner may have created its trigger; call changeagent.publish '
-                  'with its tag and a list of columns, or unpublish'
-         WHEN count > 2 THEN 'a copy of the table has its triggers; drop the copy, or call changeagent.publish again'
-         WHEN rel <> (SELECT c.oid FROM parse_ident(table_name) AS name, pg_class AS c, pg_namespace AS n
-                      WHERE (nspname, relname, relnamespace) = (name[1], name[2], n.oid) AND relkind IN ('r', 'p'))
-             THEN 'another table has taken its name; call changeagent.publish for the right one'
-         WHEN obstacle IS NOT NULL THEN obstacle
-         WHEN count < 2 OR NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
-         WHEN misses_subscription THEN format('its triggers miss the writes of a subscription; run ALTER TABLE %s '
-             'ENABLE ALWAYS TRIGGER %2$I, ENABLE ALWAYS TRIGGER %2$s_truncate', rel, p.trigger COLLATE "default")
+    CASE WHEN columns IS NULL OR stopped IS NOT NULL THEN stopped
+         WHEN tracking = 'due' AND (wanted).columns <> columns THEN NULL
          WHEN present < cardinality(columns)
              THEN 'a published column was renamed or dropped; call changeagent.publish with the new columns'
          WHEN NOT examined.primary_key <@ p.primary_key
              THEN 'its primary key has changed; call changeagent.publish again' END AS broken,
     skipped, skipped OR compared_fingerprint IS DISTINCT FROM fingerprint AS due,
     compared_at, differences, compared_history, server, fingerprint,
-    CASE WHEN asked_at IS NOT NULL THEN coalesce(outcome, 'waiting') END AS repair, asked_at, may_delete,
-    CASE WHEN columns IS NULL THEN split_part(equal_in, '/', 1) = server
-         ELSE equal_in = server || '/' || rel::oid AND count = 2 AND is_enabled AND is_logged END IS TRUE
-    AS repairs_itself, equal_history
+    CASE WHEN tracking = 'due' OR asked_at IS NOT NULL AND outcome IS NULL THEN 'waiting'
+         WHEN tracking <> 'current' THEN tracking WHEN asked_at IS NOT NULL THEN outcome END AS repair,
+    asked_at, may_delete, repairs_itself, equal_history,
+    tracking, new_columns, coalesce((wanted).hidden, hidden) AS hidden
 FROM (TABLE changeagent.published UNION ALL SELECT (definition).* FROM changeagent.unlisted) AS p
 LEFT JOIN (SELECT trigger, (min(rel) FILTER (WHERE is_root))::regclass AS rel,
                bool_and(tgenabled IN ('A', 'O')) AS is_enabled, count(*) FILTER (WHERE is_root),
@@ -120,7 +111,42 @@ LATERAL (SELECT (max(seen_at) > coalesce(compared_at, '-infinity')) IS TRUE AS s
 concat_ws('.', (1000000 * extract(epoch FROM pg_postmaster_start_time()))::bigint,
           (SELECT oid FROM pg_database WHERE datname = current_database()),
           pg_relation_filenode(to_regclass('changeagent.outbox'))) AS server,
+concat(server, '/', rel::oid) AS identity,
+LATERAL (SELECT CASE WHEN new_columns IS NOT NULL THEN changeagent.migrated(p::changeagent.published, rel, identity) END
+         AS wanted OFFSET 0) AS migration,
 hashtextextended(concat_ws(' ', server, files, versions, examined.primary_key, extract(epoch FROM asked_at),
+                           (wanted).columns, (wanted).numbered, (wanted).asked_for,
                            CASE WHEN has_own_types THEN changeagent.labels_of(rel, columns) END,
                            (SELECT xmin FROM pg_class WHERE oid = to_regclass('changeagent.outbox'))), 0) AS hash,
-to_hex(hash) AS fingerprint;
+to_hex(hash) AS fingerprint,
+LATERAL (SELECT
+    CASE WHEN columns IS NULL THEN NULL
+         WHEN rel IS NULL THEN 'the table or its trigger was dropped; call changeagent.publish or unpublish'
+         WHEN (SELECT bool_or(NOT is_trusted) FROM changeagent.triggers AS t
+               WHERE t.rel = triggers.rel AND t.trigger = p.trigger)
+             THEN 'another role than the owner may have created its trigger; call changeagent.publish '
+                  'with its tag and a list of columns, or unpublish'
+         WHEN count > 2 THEN 'a copy of the table has its triggers; drop the copy, or call changeagent.publish again'
+         WHEN rel <> (SELECT c.oid FROM parse_ident(table_name) AS name, pg_class AS c, pg_namespace AS n
+                      WHERE (nspname, relname, relnamespace) = (name[1], name[2], n.oid) AND relkind IN ('r', 'p'))
+             THEN 'another table has taken its name; call changeagent.publish for the right one'
+         WHEN obstacle IS NOT NULL THEN obstacle
+         WHEN count < 2 OR NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
+         WHEN misses_subscription THEN format('its triggers miss the writes of a subscription; run ALTER TABLE %s '
+             'ENABLE ALWAYS TRIGGER %2$I, ENABLE ALWAYS TRIGGER %2$s_truncate', rel, p.trigger COLLATE "default")
+    END AS stopped OFFSET 0) AS trouble,
+LATERAL (SELECT CASE WHEN columns IS NULL THEN split_part(equal_in, '/', 1) = server
+                     ELSE equal_in = identity AND count = 2 AND is_enabled AND is_logged END IS TRUE
+         AS repairs_itself) AS proof,
+LATERAL (SELECT
+    CASE WHEN new_columns IS NULL OR columns IS NULL THEN NULL
+         WHEN stopped IS NOT NULL THEN 'refused: ' || stopped
+         WHEN (wanted).pattern IS NULL THEN 'current'
+         WHEN failed_fingerprint = fingerprint THEN format('failed: %s; call changeagent.publish and repair', failure)
+         WHEN (wanted).columns <> columns AND numbered_in <> identity
+             THEN 'refused: the relay has not seen the earlier columns since the database was restarted or restored; '
+                  'call changeagent.publish with the new columns'
+         WHEN (wanted).asked_for IS NOT DISTINCT FROM p.asked_for OR repairs_itself OR backfills THEN 'due'
+         WHEN present = cardinality(columns) AND compared_fingerprint IS DISTINCT FROM fingerprint THEN 'waiting'
+         ELSE 'refused: the table is not known to have been equal to the log, which may have the last copy of a row; '
+              'if this is the right database, run changeagent-outbox --repair' END AS tracking OFFSET 0) AS tracked;

@@ -24,7 +24,8 @@ enum {
     IS_WAITING,
     REPAIRS_ITSELF,
     MAY_DELETE,
-    EQUAL_HISTORY
+    EQUAL_HISTORY,
+    TRACKING
 };
 static const char read_tables[] =
     "SELECT pattern, key, fingerprint, "
@@ -34,8 +35,10 @@ static const char read_tables[] =
     "CASE WHEN substr(compared_history, 18) = server THEN left(compared_history, 16) END, "
     /* The schema of an earlier release lacks these columns. */
     "whole ->> 'repair' = 'waiting', whole ->> 'repairs_itself', whole ->> 'may_delete', "
-    "whole ->> 'equal_history' "
+    "whole ->> 'equal_history', whole ->> 'tracking' "
     "FROM changeagent.tables AS t, to_jsonb(t) AS whole ORDER BY columns IS NULL, pattern";
+/* The relay has no grant for changeagent.track_migration, which this function calls. */
+static const char track_migration[] = "SELECT changeagent.begin_comparison($1)";
 
 static bool matches(struct span pattern, struct span key)
 {
@@ -47,15 +50,8 @@ static bool matches(struct span pattern, struct span key)
     return key.size == 0;
 }
 
-enum err table_list_read(struct table_list *list, struct table_io *io)
+static enum err read_view(struct table_list *list, struct table_io *io)
 {
-    TRY(TABLE_IO_RUN(io, find_missing_grants));
-    if (PQntuples(io->result) == 0)
-        return ERR_NONE; /* the schema is missing, or is of an earlier release */
-    if (*table_io_text(io, 0, 0) != '\0')
-        return table_io_fail(io, ERR_DENIED, "the relay's role lacks GRANT EXECUTE",
-                             "the role needs GRANT EXECUTE ON FUNCTION %s; see docs/postgresql.md",
-                             table_io_text(io, 0, 0));
     TRY(TABLE_IO_RUN(io, read_tables));
     list->count = (uint32_t)PQntuples(io->result);
     list->at = bytes_zeroed(list->count + 1, sizeof *list->at);
@@ -71,6 +67,8 @@ enum err table_list_read(struct table_list *list, struct table_io *io)
             .backfills = table_io_flag(io, row, BACKFILLS),
             .has_skipped = table_io_flag(io, row, SKIPPED),
             .is_due = table_io_flag(io, row, DUE),
+            .awaits_tracking = strcmp(table_io_text(io, row, TRACKING), "due") == 0,
+            .tracking = table_io_text(io, row, TRACKING),
             .stored_differences = table_io_number(io, row, COUNT),
             .compared_age_s = table_io_number(io, row, AGE),
             .compared_history = strtoull(table_io_text(io, row, HISTORY), NULL, 16),
@@ -81,6 +79,30 @@ enum err table_list_read(struct table_list *list, struct table_io *io)
                             strtoull(table_io_text(io, row, EQUAL_HISTORY), NULL, 16)}};
     list->strings = io->result;
     io->result = NULL;
+    return ERR_NONE;
+}
+
+enum err table_list_read(struct table_list *list, struct table_io *io)
+{
+    TRY(TABLE_IO_RUN(io, find_missing_grants));
+    if (PQntuples(io->result) == 0)
+        return ERR_NONE; /* the schema is missing, or is of an earlier release */
+    if (*table_io_text(io, 0, 0) != '\0')
+        return table_io_fail(io, ERR_DENIED, "the relay's role lacks GRANT EXECUTE",
+                             "the role needs GRANT EXECUTE ON FUNCTION %s; see docs/postgresql.md",
+                             table_io_text(io, 0, 0));
+    SCOPED(table_list) found = {0};
+    bool is_outdated = false;
+    TRY(read_view(&found, io));
+    for (uint32_t i = 0; i < found.count; i++) {
+        if (found.at[i].awaits_tracking)
+            TRY(TABLE_IO_RUN(io, track_migration, found.at[i].pattern));
+        is_outdated |= found.at[i].awaits_tracking;
+    }
+    if (is_outdated)
+        return read_view(list, io);
+    *list = found;
+    found = (struct table_list){0};
     return ERR_NONE;
 }
 

@@ -11,9 +11,11 @@ enum { TABLE_PATTERN_MAX = 256 };
 struct published_table {
     uint32_t number; /* its position in the list */
     const char *pattern, *key_template, *fingerprint;
-    const char *name;   /* the one at publish if the table is unpublished or dropped */
-    const char *broken; /* why, with the remedy; or empty */
+    const char *name;     /* the one at publish if the table is unpublished or dropped */
+    const char *broken;   /* why, with the remedy; or empty */
+    const char *tracking; /* empty unless the columns are tracked */
     bool is_unpublished, backfills, has_skipped, is_due;
+    bool awaits_tracking; /* it cannot be compared until a migration is tracked */
     /* The stored verdict. Its history is 0 if there is none, or the database has restarted. */
     uint64_t stored_differences, compared_age_s, compared_history;
     struct repair_request request;
@@ -36,8 +38,8 @@ struct table_list {
     PGresult *strings;
 };
 
-/* Fills an empty list. Returns the errors of table_io_run; ERR_DENIED if any grant is missing.
- */
+/* Fills an empty list, after one attempt to track each migration that is due. Returns the errors of
+ * table_io_run; ERR_DENIED if any grant is missing. */
 MUST_USE enum err table_list_read(struct table_list *list, struct table_io *io);
 void table_list_close(struct table_list *list);
 

@@ -30,6 +30,10 @@ static bool describe(const struct published_table *table, char *text, size_t siz
     else if (table->stored_differences > 0)
         snprintf(text, size, "differs in %" PRIu64 " key%s", table->stored_differences,
                  table->stored_differences == 1 ? "" : "s");
+    else if (table->awaits_tracking)
+        snprintf(text, size, "is in use, so its migration waits");
+    else if (strchr(table->tracking, ':') != NULL) /* a refusal or failure has a reason */
+        snprintf(text, size, "has an untracked migration");
     else if (table->has_skipped)
         snprintf(text, size, "has skipped writes");
     else
@@ -126,7 +130,7 @@ static void log_result(struct comparison *comparison, const struct published_tab
 static bool needs_comparison(const struct published_table *table, uint64_t history,
                              uint64_t every_s)
 {
-    if (table->broken[0] != '\0')
+    if (table->broken[0] != '\0' || table->awaits_tracking)
         return false;
     if (table->request.is_waiting || table->is_unpublished)
         return table->request.is_waiting;
@@ -136,7 +140,7 @@ static bool needs_comparison(const struct published_table *table, uint64_t histo
     return table->backfills || (every_s > 0 && is_outdated);
 }
 
-/* Returns true if any table is selected. If the head cannot be read, the comparisons say why. */
+/* Returns true if any table has work. If the head cannot be read, the comparisons say why. */
 static bool select_tables(struct table_monitor *monitor)
 {
     struct cursor head;
@@ -151,7 +155,7 @@ static bool select_tables(struct table_monitor *monitor)
         table->is_selected = is_needed && clock_now_ms() >= table->retry_ms;
         table->plan.mode = table->backfills ? REPAIR_MISSING : REPAIR_NOTHING;
         table->answers_request = table->request.is_waiting;
-        has_work |= table->is_selected;
+        has_work |= table->is_selected || table->awaits_tracking;
     }
     return has_work;
 }

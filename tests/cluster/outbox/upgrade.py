@@ -203,10 +203,8 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, release, 
         catalog = "SELECT xmin, proconfig FROM pg_proc WHERE pronamespace = 'changeagent'::regnamespace ORDER BY oid"
         before = shop.sql(catalog)
         done = execute(PROGRAMS + "psql", "-X", shop.place(), input=schema_of(earlier))
-        if release == VERSION_1_3:
-            check("cannot drop columns from view" in done.stderr and shop.sql(catalog) == before, done.stderr[:500])
-        else:
-            check(done.stderr == "" and app.sql(insert + "SELECT lastval()") == "102", done.stderr[:500])
+        check("cannot drop columns from view" in done.stderr and shop.sql(catalog) == before, done.stderr[:500])
+        check(app.sql(insert + "SELECT lastval()") == "102", "the failed script has harmed the trigger")
         relay.kill()
         shop.sql("SET ROLE %s;" % installer + schema_of(RELAY))
         start_relay(RELAY, "last")
@@ -214,6 +212,9 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, release, 
         check(shop.answer() == "", shop.answer())
         shop.run([node], "--repair")
         check_prices(shop, node, columns="id, tenant, amount")
+        shop.own("SELECT changeagent.track_columns('price'); ALTER TABLE price RENAME amount TO total")
+        check(shop.answer() == "", shop.answer())
+        check_prices(shop, node, columns="id, tenant, total")
 
 
 @each_release(VERSION_1_4)
@@ -232,3 +233,15 @@ def test_the_first_attempt_upgrades_a_database_that_takes_200_writes_a_second(sa
             stop_load(shop, load)
             shop.run([node], "--compare")
             relay.kill()
+
+
+@each_release(VERSION_1_4)
+def test_an_earlier_relay_tracks_columns_with_its_old_grants(sandbox, release):
+    node, earlier = wait_level(one_node(sandbox)), relay_of(release)
+    with Shop(schema=earlier) as shop:
+        shop.own(TABLE % 50 + PUBLISH)
+        Relay(sandbox, shop, [node], place=shop.relay_place(), argv=[earlier])
+        shop.wait_backfilled()
+        shop.own(schema_of(RELAY) + "SELECT changeagent.track_columns('price'); ALTER TABLE price RENAME eur TO amount")
+        check(shop.answer() == "", shop.answer())
+        check_prices(shop, node, columns="id, tenant, amount")

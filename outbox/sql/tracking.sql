@@ -1,0 +1,158 @@
+-- Tables whose migrations need no call of publish and repair. changeagent.track_columns is a standing request,
+-- which the relay carries out under the same proof as a single one, and which never allows a deletion. The
+-- column `tracking` of changeagent.tables decides when; see docs/internals/tables-and-following.md.
+
+-- Returns the names of the stored columns by their number, with a null for each other one.
+CREATE OR REPLACE FUNCTION changeagent.numbered_columns(rel regclass) RETURNS text[] LANGUAGE sql STABLE AS $$
+    SELECT array_agg(CASE WHEN NOT attisdropped AND attgenerated <> 'v' THEN attname::text END ORDER BY attnum)
+    FROM pg_attribute WHERE attrelid = rel AND attnum > 0
+$$;
+
+-- Returns the names that are not among `others`, in the order of changeagent.published.columns.
+CREATE OR REPLACE FUNCTION changeagent.without(names text[], others text[]) RETURNS text[] LANGUAGE sql IMMUTABLE AS $$
+    SELECT ARRAY(SELECT DISTINCT name COLLATE "C" FROM unnest(names) AS name
+                 WHERE name IS NOT NULL AND array_position(others, name) IS NULL ORDER BY 1)
+$$;
+
+-- Returns a text that changes whenever a migration may have changed the values of these columns.
+CREATE OR REPLACE FUNCTION changeagent.versions_of(rel regclass, columns text[]) RETURNS text LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT concat(array_agg(attname || ' ' || xmin ORDER BY attnum),
+                          CASE WHEN bool_or(atttypid >= 16384) THEN changeagent.labels_of(rel, columns) END)
+            FROM pg_attribute WHERE attrelid = rel AND attname = ANY (columns));
+END $$;
+
+-- `renamed` maps old names to new ones. A name that would be syntax in a template is left out.
+CREATE OR REPLACE FUNCTION changeagent.rename_in(template text, renamed jsonb) RETURNS text LANGUAGE sql IMMUTABLE AS $$
+    SELECT string_agg(CASE WHEN name !~ '[/{}]' THEN '{' || name || '}' ELSE part END, '/' ORDER BY n)
+    FROM unnest(string_to_array(template, '/')) WITH ORDINALITY AS parts (part, n),
+        jsonb_extract_path_text(renamed, substring(part FROM '^[{](.*)[}]$')) AS name
+$$;
+
+-- Returns the row of a tracked table as it should be after the migrations so far, or null if it is so already.
+-- `identity` is the present counterpart of numbered_in.
+CREATE OR REPLACE FUNCTION changeagent.migrated(p changeagent.published, rel regclass, identity text)
+    RETURNS changeagent.published LANGUAGE plpgsql STABLE STRICT AS $$
+DECLARE
+    wanted changeagent.published := p;
+    names text[] := changeagent.numbered_columns(rel);
+    old_names text[] := p.numbered;
+    renamed jsonb;
+    kept text[];  -- the names that are published, whichever column has them
+BEGIN
+    IF p.numbered_in <> identity THEN
+        old_names := ARRAY(SELECT CASE WHEN name = ANY (p.numbered) THEN name END FROM unnest(names) AS name);
+    END IF;
+    SELECT jsonb_object_agg(old_name, name) FILTER (WHERE name <> ALL (p.hidden)),
+           changeagent.without(p.columns || p.dropped, array_agg(old_name))
+    INTO renamed, kept FROM unnest(old_names, names) AS pairs (old_name, name) WHERE old_name <> name;
+    wanted.columns := ARRAY(
+        SELECT name COLLATE "C" FROM unnest(old_names, names) AS pairs (old_name, name)
+        WHERE name IS NOT NULL AND (name = ANY (kept)
+            OR name <> ALL (p.hidden) AND coalesce(old_name = ANY (p.columns), p.new_columns)) ORDER BY 1);
+    wanted.key := changeagent.rename_in(p.key, renamed);
+    wanted.tag := changeagent.rename_in(p.tag, renamed);
+    wanted.hidden := changeagent.without(p.hidden || names, wanted.columns);
+    wanted.dropped := changeagent.without(kept, names);
+    wanted.numbered := names;
+    wanted.numbered_in := identity;
+    -- After a restore, the numbers are noted first, which needs no proof.
+    IF p.numbered_in = identity OR wanted.columns <> p.columns THEN
+        wanted.asked_for := changeagent.versions_of(rel, wanted.columns);
+    END IF;
+    RETURN nullif(wanted, p);
+END $$;
+
+-- Notes that the owner has chosen the `published` columns of a tracked table, and so hides the others.
+CREATE OR REPLACE FUNCTION changeagent.note_choice(name text, rel regclass, server text, published text[])
+    RETURNS void LANGUAGE sql AS $$
+    UPDATE changeagent.published AS p SET hidden = changeagent.without(hidden || names, $4), dropped = '{}',
+        numbered = names, numbered_in = server || '/' || rel::oid, failed_fingerprint = NULL
+    FROM changeagent.numbered_columns(rel) AS names WHERE pattern = name AND new_columns IS NOT NULL
+$$;
+
+-- Does what a migration of this table would have had to do. If a lock is taken, the table stays due.
+--
+-- It waits only for its first lock. While it holds none, it cannot be part of a deadlock that fails the application.
+CREATE OR REPLACE FUNCTION changeagent.track_migration(name text) RETURNS void LANGUAGE plpgsql
+    SET jit = off SET lock_timeout = '100ms' SET client_min_messages = error AS $$
+DECLARE
+    t record;
+    wanted changeagent.published;
+    republishes boolean;
+BEGIN
+    SELECT rel, fingerprint, p AS stored, changeagent.migrated(p, rel, server || '/' || rel::oid) AS wanted INTO t
+    FROM changeagent.published AS p JOIN changeagent.tables USING (pattern) WHERE pattern = name AND tracking = 'due';
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    wanted := t.wanted;
+    republishes := (wanted.key, wanted.tag, wanted.columns) <> ((t.stored).key, (t.stored).tag, (t.stored).columns);
+    BEGIN
+        EXECUTE format('LOCK ONLY %1$s IN ACCESS %2$s MODE; LOCK %1$s IN ACCESS %2$s MODE NOWAIT', t.rel,
+                       CASE WHEN republishes THEN 'EXCLUSIVE' ELSE 'SHARE' END);
+        IF NOT pg_try_advisory_xact_lock(1667785063, 3) THEN  -- see lock_published
+            RAISE lock_not_available;
+        END IF;
+        PERFORM FROM changeagent.published AS p JOIN changeagent.tables USING (pattern)
+        WHERE pattern = name AND p = t.stored AND fingerprint = t.fingerprint;
+        IF NOT FOUND THEN
+            RAISE lock_not_available;  -- another migration or relay was faster
+        ELSIF republishes THEN
+            PERFORM changeagent.publish(t.rel, wanted.key, wanted.columns, wanted.tag);
+        END IF;
+        PERFORM changeagent.repair(name) WHERE wanted.asked_for IS DISTINCT FROM (t.stored).asked_for;
+        UPDATE changeagent.published SET hidden = wanted.hidden, dropped = wanted.dropped, numbered = wanted.numbered,
+            numbered_in = wanted.numbered_in, asked_for = wanted.asked_for, failed_fingerprint = NULL
+        WHERE pattern = name;
+    EXCEPTION
+        WHEN lock_not_available OR transaction_rollback OR insufficient_resources THEN
+        WHEN OTHERS THEN
+            UPDATE changeagent.published SET failure = SQLERRM, failed_fingerprint = t.fingerprint WHERE pattern = name;
+    END;
+END $$;
+
+-- Lets the relay publish renamed, dropped and retyped columns of the table, and with `new_columns` added ones.
+CREATE OR REPLACE FUNCTION changeagent.track_columns(rel regclass, new_columns boolean DEFAULT false) RETURNS text
+    LANGUAGE plpgsql SET jit = off AS $$
+DECLARE
+    t record;
+    patterns text[];
+BEGIN
+    IF rel IS NULL OR new_columns IS NULL THEN
+        RAISE 'the arguments must not be null' USING HINT = 'Call it as in track_columns(''price'', new_columns => true).';
+    END IF;
+    FOR t IN SELECT proowner::regrole AS role FROM pg_proc, pg_class AS c WHERE c.oid = rel
+            AND pg_proc.oid = 'changeagent.capture'::regproc AND NOT pg_has_role(proowner, relowner, 'USAGE') LOOP
+        RAISE '% cannot be tracked: our functions run as %, which does not own it, and so cannot replace its triggers',
+            rel, t.role USING HINT = 'Call changeagent.publish and changeagent.repair in its migrations.';
+    END LOOP;
+    PERFORM changeagent.lock_published();
+    FOR t IN SELECT * FROM changeagent.tables AS listed WHERE listed.rel = $1 AND columns IS NOT NULL ORDER BY 1 LOOP
+        IF t.tracking IS NULL AND t.broken IS NOT NULL THEN
+            RAISE '% cannot be tracked: %', rel, t.broken;
+        END IF;
+        -- A column that was added before this call keeps the earlier choice, even if the relay has not looked.
+        UPDATE changeagent.published AS p SET new_columns = $2, hidden = t.hidden, failed_fingerprint = NULL,
+            asked_for = CASE WHEN t.tracking IS NULL THEN changeagent.versions_of(rel, columns) ELSE asked_for END
+        WHERE pattern = t.pattern;
+        PERFORM changeagent.note_choice(t.pattern, rel, t.server, t.columns) WHERE t.tracking IS NULL;
+        patterns := patterns || t.pattern;
+    END LOOP;
+    IF patterns IS NULL THEN
+        RAISE '% is not published', rel USING HINT = 'Call changeagent.publish first.';
+    END IF;
+    RETURN format('the relay tracks the columns of %s; new columns %s', array_to_string(patterns, ' and '),
+                  CASE WHEN new_columns THEN 'are published' ELSE 'stay hidden' END);
+END $$;
+
+CREATE OR REPLACE FUNCTION changeagent.untrack_columns(rel regclass) RETURNS text LANGUAGE plpgsql SET jit = off AS $$
+BEGIN
+    IF rel IS NULL THEN
+        RAISE 'the table must not be null' USING HINT = 'The view changeagent.tables lists the tables.';
+    END IF;
+    PERFORM changeagent.lock_published();
+    UPDATE changeagent.published SET new_columns = NULL
+    WHERE pattern IN (SELECT pattern FROM changeagent.tables AS t WHERE t.rel = $1 AND tracking IS NOT NULL);
+    RETURN format('the columns of %s are %s tracked', rel, CASE WHEN FOUND THEN 'no longer' ELSE 'not' END);
+END $$;

@@ -1,0 +1,183 @@
+"""changeagent.track_columns: a migration that knows nothing of us reaches the log, and exposes no hidden column."""
+import pytest
+from kit.changes import changes_of
+from kit.harness import check, wait_for, wait_leader
+from kit.nodes import one_node, wait_level
+from kit.outbox import Session, recipe, relay_findings, wait_finding
+from kit.tables import CANNOT_TELL, PAGE, PRICE, PUBLISH, Shop, check_prices
+
+SECRET = "UPDATE price SET cost = 'SECRET';"
+TRACK = "SELECT changeagent.track_columns('price');"
+TRACK_NEW = "SELECT changeagent.track_columns('price', new_columns => true);"
+RENAME = "ALTER TABLE price RENAME eur TO amount;"
+PARTITIONED = (PRICE % 20).replace(");", ") PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF price DEFAULT;"
+                                   "CREATE TABLE low PARTITION OF price FOR VALUES FROM (0) TO (6);", 1)
+
+
+def view(shop, columns):
+    return shop.sql("SELECT %s FROM changeagent.tables ORDER BY pattern" % columns)
+
+
+def deploy_query(shop):
+    return shop.own(recipe(PAGE, "coalesce(broken")).partition("|")[2]
+
+
+def wait_proof(shop):
+    wait_for("an equal comparison", lambda: "f" not in view(shop, "repairs_itself"), every=0.1)
+
+
+def alter(shop, *actions):
+    """One transaction, without the relay. This call is what the relay does when it looks."""
+    shop.own("BEGIN;" + "".join("ALTER TABLE price %s;" % action for action in actions) + "COMMIT")
+    shop.sql('SET ROLE "changeagent-outbox"; SELECT changeagent.begin_comparison(\'shop/*/price/*\')')
+
+
+def migrate(shop, node, migration, columns):
+    shop.own(migration)
+    check(shop.answer() == "", "%s: %s" % (migration, shop.answer()))
+    check_prices(shop, node, migration, columns)
+
+
+def check_harmless(node):
+    for change in changes_of(node):
+        check(not change.get("delete") and b"SECRET" not in bytes(change["data"]), change)
+
+
+@pytest.fixture
+def shop(sandbox):
+    with Shop() as database:
+        yield database
+
+
+@pytest.fixture
+def tracked(sandbox, shop):
+    node = wait_level(one_node(sandbox))
+    shop.own(PRICE % 20 + SECRET + PUBLISH + TRACK)
+    relay = shop.relay(sandbox, [node])
+    wait_proof(shop)
+    return node, relay
+
+
+def test_migrations_reach_three_nodes_without_a_command(sandbox, shop):
+    nodes = sandbox.cluster(3).nodes
+    node = wait_level(wait_leader(nodes))
+    shop.own(PARTITIONED + SECRET + PUBLISH + TRACK_NEW)
+    relay = shop.relay(sandbox, nodes)
+    wait_proof(shop)
+    migrate(shop, node, RENAME + "UPDATE price SET amount = 0 WHERE id = 3", "id, tenant, amount")
+    migrate(shop, node, "ALTER TABLE price ALTER amount TYPE numeric USING amount * 100", "id, tenant, amount")
+    migrate(shop, node, "CREATE TYPE size AS ENUM ('S'); ALTER TABLE price DROP amount, ADD size size DEFAULT 'S'",
+            "id, tenant, size")
+    migrate(shop, node, "ALTER TYPE size RENAME VALUE 'S' TO 'small'", "id, tenant, size")
+    check(view(shop, "tracking, new_columns, hidden") == "current|t|{cost}", view(shop, "*"))
+    check_harmless(node)
+    wait_for("a healthy relay", lambda: not relay_findings(*nodes), every=0.2)
+    relay.check_no_trouble()
+
+
+def test_the_deploy_job_waits_before_the_relay_has_looked(shop, tracked):
+    node, relay = tracked
+    relay.kill()
+    check(deploy_query(shop) == "", deploy_query(shop))
+    for action in "RENAME eur TO amount", "DROP eur", "ALTER eur TYPE text", "ADD note text":
+        said = shop.own("BEGIN; ALTER TABLE price %s;" % action + recipe(PAGE, "coalesce(broken") + "ROLLBACK")
+        check(said == "shop/*/price/*|waiting", (action, said))
+    shop.own(RENAME + "UPDATE price SET amount = 0; INSERT INTO price VALUES (0, 't0', 1)")
+    relay.start()
+    migrate(shop, node, "", "id, tenant, amount")
+    check(shop.sql("TABLE changeagent.skipped") == "", "the skipped writes are still reported")
+
+
+# Each case is the call, the migrations between which the relay looks, and the published columns besides id and tenant.
+CASES = [(TRACK, ["ADD note text"], "eur"),
+         (TRACK_NEW, ["ADD note text"], "eur,note"),
+         (TRACK_NEW, ["DROP cost", "ADD cost text"], "eur"),
+         (TRACK_NEW, ["DROP cost; ADD cost text"], "eur"),
+         (TRACK_NEW, ["RENAME cost TO paid", "DROP paid", "ADD paid text; ADD cost text"], "eur"),
+         (TRACK_NEW, ["RENAME cost TO paid; ADD cost text"], "eur"),
+         (TRACK, ["RENAME eur TO amount", "ADD eur text"], "amount"),
+         (TRACK, ["RENAME eur TO amount; ADD eur text"], "amount"),
+         (TRACK_NEW, ["RENAME eur TO amount", "RENAME cost TO eur"], "amount"),
+         (TRACK_NEW, ["RENAME eur TO amount; RENAME cost TO eur"], "amount"),
+         (TRACK, ["RENAME eur TO amount", "RENAME amount TO eur"], "eur"),
+         (TRACK, ["DROP eur", "ADD eur int"], "eur"),
+         (TRACK, ["ADD cents int", "DROP eur", "RENAME cents TO eur"], "eur"),
+         (TRACK, ["DROP cost; RENAME eur TO cost"], ""),
+         (TRACK, ['RENAME eur TO "a""b\', {c}"'], "a\"b', {c}")]
+
+
+def test_which_columns_are_published(shop):
+    for call, migrations, wanted in CASES:
+        shop.own(PRICE % 1 + PUBLISH + call)
+        for migration in migrations:
+            alter(shop, *migration.split("; "))
+        found = view(shop, "tracking, broken, array_to_string(changeagent.without(columns, '{id,tenant}'), ',')")
+        check(found == "current||" + wanted, (call, migrations, found))
+        shop.own("DROP TABLE price; DELETE FROM changeagent.published")
+
+
+def test_the_owner_decides_which_new_column_is_hidden(shop):
+    shop.own(PRICE % 1 + PUBLISH + TRACK + "ALTER TABLE price ADD before text;" + TRACK_NEW +
+             "ALTER TABLE price ADD unlisted text;" + PUBLISH + "ALTER TABLE price ADD after text;" + TRACK_NEW)
+    alter(shop)
+    check(view(shop, "columns, hidden") == "{after,eur,id,tenant}|{before,cost,unlisted}", view(shop, "*"))
+    shop.own(PUBLISH.replace("eur", "cost"))
+    alter(shop, "RENAME cost TO paid")
+    check(view(shop, "columns, hidden") == "{id,paid,tenant}|{after,before,eur,unlisted}", view(shop, "*"))
+
+
+def test_the_calls_say_what_is_wrong(shop):
+    def refusal(call, role="owner"):
+        return shop.try_sql("SET ROLE %s;" % role + call).stderr
+    shop.own(PRICE % 1 + "GRANT USAGE ON SCHEMA changeagent TO app")
+    check("is not published" in refusal(TRACK) and "null" in refusal(TRACK_NEW.replace("true", "NULL")), "")
+    shop.own(PUBLISH)
+    check("permission denied" in refusal(TRACK, "app") + refusal(TRACK, '"changeagent-outbox"'), "")
+    check(view(shop, "tracking IS NULL") == "t", "another role has tracked the table")
+    check("renamed or dropped" in refusal("BEGIN;" + RENAME + TRACK), "a broken table is tracked")
+    for end in "untrack_columns('price');", "unpublish('price');" + PUBLISH:
+        shop.own(TRACK + "SELECT changeagent." + end)
+        alter(shop, "RENAME eur TO amount")
+        check(view(shop, "tracking, broken").startswith("|a published column was renamed"), view(shop, "*"))
+        alter(shop, "RENAME amount TO eur")
+    shop.sql(recipe(PAGE, "BYPASSRLS"))
+    check("run as publisher, which does not own it" in refusal(TRACK), refusal(TRACK))
+
+
+def test_a_column_of_the_key_or_tag_can_be_renamed_but_not_dropped(shop, tracked):
+    node, _ = tracked
+    shop.own("SELECT changeagent.publish('price', 'all/{id}', '{}', '{tenant}/all');" + TRACK)
+    wait_proof(shop)
+    shop.own("BEGIN; ALTER TABLE price RENAME id TO x; ALTER TABLE price RENAME tenant TO org; COMMIT")
+    check(shop.answer() == "", shop.answer())
+    check(view(shop, "key, tag") == "all/{x}|{org}/all\nshop/{org}/price/{x}|shop/{org}/price", view(shop, "*"))
+    shop.run([node], "--compare")
+    shop.own("ALTER TABLE price DROP org")
+    wait_for("the failures", lambda: view(shop, "tracking").count('failed: public.price has no stored column "org"') == 2)
+    check("renamed or dropped" in shop.answer(), shop.answer())
+    wait_finding(node, "table price is broken")
+    check_harmless(node)
+
+
+def test_tracking_deletes_no_key(shop, tracked):
+    node, _ = tracked
+    shop.own("SELECT changeagent.repair('price', delete => 100)")
+    check(shop.answer() == "", shop.answer())
+    shop.own("ALTER TABLE price ALTER id TYPE bigint USING id + 5")
+    check(shop.answer().endswith("ask again with delete => 20") and len(changes_of(node)) == 20, shop.answer())
+
+
+def test_a_table_in_use_keeps_its_proof_and_its_writers(sandbox, shop, tracked):
+    node, relay = tracked
+    relay.kill()
+    shop.own("ALTER TABLE price ALTER eur TYPE text, ADD note text;" + RENAME)
+    reader = Session(sandbox, shop.place() + " user=owner")
+    reader.sql("BEGIN; SELECT FROM price")
+    relay.start()
+    wait_finding(node, "table price is in use")
+    check("not tracked yet" in shop.run([node], "--compare", code=CANNOT_TELL), "the table was compared")
+    shop.own("UPDATE price SET amount = 'new'")
+    check(deploy_query(shop) == "waiting", deploy_query(shop))
+    wait_for("an attempt", lambda: reader.sql("SELECT count(*) FROM pg_locks WHERE NOT granted") == "1", every=0.01)
+    reader.sql("SELECT changeagent.repair('price'); ALTER TABLE price RENAME amount TO total; COMMIT")
+    migrate(shop, node, "", "id, tenant, total")
