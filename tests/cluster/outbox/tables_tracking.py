@@ -7,7 +7,7 @@ from kit.outbox import Session, recipe, relay_findings, wait_finding
 from kit.tables import CANNOT_TELL, PAGE, PRICE, PUBLISH, Shop, check_prices
 
 SECRET = "UPDATE price SET cost = 'SECRET';"
-TRACK = "SELECT changeagent.track_columns('price');"
+TRACK = recipe(PAGE, "track_columns")
 TRACK_NEW = "SELECT changeagent.track_columns('price', new_columns => true);"
 RENAME = "ALTER TABLE price RENAME eur TO amount;"
 PARTITIONED = (PRICE % 20).replace(");", ") PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF price DEFAULT;"

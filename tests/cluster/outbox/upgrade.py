@@ -155,8 +155,7 @@ def test_the_grants_and_dumps_of_an_earlier_schema_can_be_applied(sandbox: Sandb
         upgrade_schema(shop)
         shop.sql("GRANT EXECUTE ON FUNCTION changeagent.tags_are_valid(text[]) TO PUBLIC")
         check(shop.sql("""SELECT changeagent.tags_are_valid('{a}'), changeagent.tags_are_valid('{""}')""") == "t|f", "")
-        if LEVELS[release] < LEVELS[VERSION_1_4]:  # the schema has objects that such a dump does not drop
-            shop.sql("DROP SCHEMA changeagent CASCADE")
+        shop.sql("DROP SCHEMA changeagent CASCADE")  # it has objects that such a dump does not drop
         execute(PROGRAMS + "pg_restore", "--clean", "--if-exists", "-1", "-d", shop.place(), saved, code=0)
         upgrade_schema(shop)
         check(shop.sql("SELECT key FROM changeagent.outbox") == "waiting", shop.sql(STORED))
