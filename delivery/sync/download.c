@@ -33,17 +33,8 @@ static const char load_sql[] = "INSERT INTO staged SELECT * FROM download.events
                                "INSERT INTO markers SELECT key, data, ts FROM staged"
                                " WHERE key GLOB '*" PREFIX_MARKER_NAME "' AND NOT removes;";
 
-/* A statement on download.db. It bypasses sqlite_file.h, because an error in download.db must not
- * count as a failure of the local copy. */
-struct query {
-    sqlite3_stmt *statement;
-};
-
-static void query_close(struct query *query)
-{
-    sqlite3_finalize(query->statement);
-}
-
+/* Prepares a statement on download.db. It bypasses sqlite_file_check, because an error in
+ * download.db must not count as a failure of the local copy. */
 static bool query_open(struct query *query, const struct local_copy *copy, const char *sql)
 {
     return sqlite3_prepare_v2(copy->database.db, sql, -1, &query->statement, NULL) == SQLITE_OK;

@@ -33,6 +33,16 @@ struct sqlite_file {
     bool has_failed; /* an error other than ERR_BUSY has occurred */
 };
 
+/* A statement that SCOPED finalizes. */
+struct query {
+    sqlite3_stmt *statement;
+};
+
+static inline void query_close(struct query *query)
+{
+    sqlite3_finalize(query->statement);
+}
+
 /* Opens a file that exists, with secure_delete. SQLite keeps its temporary files in the directory
  * `temporary`. */
 MUST_USE enum err sqlite_file_open(struct sqlite_file *database, const char *path,
