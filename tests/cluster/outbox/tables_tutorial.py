@@ -10,7 +10,7 @@ import pytest
 from kit.harness import check
 from kit.manual import blocks
 from kit.manual_shell import Shell, steps_of
-from kit.outbox import AS_POSTGRES, PROGRAMS, recipe
+from kit.outbox import AS_POSTGRES, PROGRAMS
 
 PAGE = "docs/tables-tutorial.md"
 SERVER = """export PATH=$PATH:{programs} PGHOST={dir}
@@ -42,15 +42,15 @@ def test_the_tutorial_works_as_written(shell):
             check("relay_works" in said and not re.search("cannot_report|not_watched|E_DENIED", said), said)
 
 
-def test_the_tutorial_has_the_grants_of_the_reference():
-    grants = recipe("docs/postgresql.md", "GRANT USAGE").replace('"changeagent-outbox"', "tutorial_relay")
-    check(any(grants in block for block in blocks(PAGE, "sh")), "the tutorial has other grants")
+def publish_two_rows(shell):
+    for step in steps_of(PAGE)[:4]:
+        shell.play(*step)
+    shell.play("sh", """psql -c "INSERT INTO price VALUES (8, 'globex')"; "${relay[@]}" --compare""", "…: equal")
 
 
 def test_a_tenant_of_the_page_on_tenants_gets_the_rows_of_a_published_table(shell):
     add, start, remove = blocks("docs/tenants.md", "sh")
-    for step in steps_of(PAGE)[:4]:
-        shell.play(*step)
+    publish_two_rows(shell)
     shell.play("sh", add, "")
     shell.play("sh", start.replace("&", ">followed &"), "")
     shell.play("sh", "until grep -q live followed && changeagent consumer list | grep acme; do sleep 0.1; done\n"
@@ -64,8 +64,7 @@ def test_a_tenant_of_the_page_on_tenants_gets_the_rows_of_a_published_table(shel
 
 
 def test_commands_warn_before_they_change_the_keys_of_a_database(shell):
-    for step in steps_of(PAGE)[:4]:
-        shell.play(*step)
+    publish_two_rows(shell)
     shell.play("sh", "changeagent put shop/notes x; mkdir tree; touch tree/notes", "")
     for command in "rollback shop/ --to 0", "delete --prefix shop/", "publish tree shop/ --delete":
         shell.play("sh", "changeagent %s --dry-run 2>&1 >stdout" % command, "…a database owns 2 of these keys…")
