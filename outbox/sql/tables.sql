@@ -84,7 +84,7 @@ WITH subscribed AS (  -- early versions of PostgreSQL 13 let only a superuser re
 SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfills,
     CASE WHEN columns IS NULL OR stopped IS NOT NULL THEN stopped
          WHEN tracking = 'due' AND (wanted).columns <> columns THEN NULL
-         WHEN present < cardinality(columns)
+         WHEN present < cardinality(columns) OR NOT columns <@ (wanted).columns
              THEN 'a published column was renamed or dropped; call changeagent.publish with the new columns'
          WHEN NOT examined.primary_key <@ p.primary_key
              THEN 'its primary key has changed; call changeagent.publish again' END AS broken,
@@ -143,10 +143,13 @@ LATERAL (SELECT
          WHEN stopped IS NOT NULL THEN 'refused: ' || stopped
          WHEN (wanted).pattern IS NULL THEN 'current'
          WHEN failed_fingerprint = fingerprint THEN format('failed: %s; call changeagent.publish and repair', failure)
-         WHEN (wanted).columns <> columns AND numbered_in <> identity
-             THEN 'refused: the relay has not seen the earlier columns since the database was restarted or restored; '
+         WHEN (wanted).numbered_in <> identity
+             THEN 'refused: a column may have been renamed before the relay has seen it in this run of the database; '
                   'call changeagent.publish with the new columns'
-         WHEN (wanted).asked_for IS NOT DISTINCT FROM p.asked_for OR repairs_itself OR backfills THEN 'due'
-         WHEN present = cardinality(columns) AND compared_fingerprint IS DISTINCT FROM fingerprint THEN 'waiting'
+         WHEN (wanted).asked_for IS NOT DISTINCT FROM p.asked_for OR repairs_itself
+             OR backfills AND numbered_in = identity THEN 'due'
+         WHEN columns <@ (wanted).columns AND compared_fingerprint IS DISTINCT FROM fingerprint THEN 'waiting'
          ELSE 'refused: the table is not known to have been equal to the log, which may have the last copy of a row; '
-              'if this is the right database, run changeagent-outbox --repair' END AS tracking OFFSET 0) AS tracked;
+              'if this is the right database, '
+             || CASE WHEN columns <@ (wanted).columns THEN '' ELSE 'call changeagent.publish with the new columns, and ' END
+             || 'run changeagent-outbox --repair' END AS tracking OFFSET 0) AS tracked;

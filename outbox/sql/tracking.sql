@@ -15,7 +15,8 @@ CREATE OR REPLACE FUNCTION changeagent.without(names text[], others text[]) RETU
 $$;
 
 -- Returns a text that changes whenever a migration may have changed the values of these columns.
-CREATE OR REPLACE FUNCTION changeagent.versions_of(rel regclass, columns text[]) RETURNS text LANGUAGE plpgsql STABLE AS $$
+CREATE OR REPLACE FUNCTION changeagent.versions_of(rel regclass, columns text[]) RETURNS text
+    LANGUAGE plpgsql STABLE AS $$
 BEGIN
     RETURN (SELECT concat(array_agg(attname || ' ' || xmin ORDER BY attnum),
                           CASE WHEN bool_or(atttypid >= 16384) THEN changeagent.labels_of(rel, columns) END)
@@ -30,18 +31,19 @@ CREATE OR REPLACE FUNCTION changeagent.rename_in(template text, renamed jsonb) R
 $$;
 
 -- Returns the row of a tracked table as it should be after the migrations so far, or null if it is so already.
--- `identity` is the present counterpart of numbered_in.
+-- `identity` is the present counterpart of numbered_in, which stays behind if the row cannot be derived.
 CREATE OR REPLACE FUNCTION changeagent.migrated(p changeagent.published, rel regclass, identity text)
     RETURNS changeagent.published LANGUAGE plpgsql STABLE STRICT AS $$
 DECLARE
     wanted changeagent.published := p;
     names text[] := changeagent.numbered_columns(rel);
     old_names text[] := p.numbered;
+    known text[] := array_remove(p.numbered, NULL);
     renamed jsonb;
     kept text[];  -- the names that are published, whichever column has them
 BEGIN
     IF p.numbered_in <> identity THEN
-        old_names := ARRAY(SELECT CASE WHEN name = ANY (p.numbered) THEN name END FROM unnest(names) AS name);
+        old_names := ARRAY(SELECT CASE WHEN name = ANY (known) THEN name END FROM unnest(names) AS name);
     END IF;
     SELECT jsonb_object_agg(old_name, name) FILTER (WHERE name <> ALL (p.hidden)),
            changeagent.without(p.columns || p.dropped, array_agg(old_name))
@@ -55,7 +57,11 @@ BEGIN
     wanted.hidden := changeagent.without(p.hidden || names, wanted.columns);
     wanted.dropped := changeagent.without(kept, names);
     wanted.numbered := names;
-    wanted.numbered_in := identity;
+    -- A restore keeps the order of the columns. If the known names come first, the others are those of new columns.
+    IF p.numbered_in = identity OR changeagent.without(names, known) = '{}'
+            OR (array_remove(names, NULL))[:cardinality(known)] = known THEN
+        wanted.numbered_in := identity;
+    END IF;
     -- After a restore, the numbers are noted first, which needs no proof.
     IF p.numbered_in = identity OR wanted.columns <> p.columns THEN
         wanted.asked_for := changeagent.versions_of(rel, wanted.columns);
@@ -95,7 +101,7 @@ BEGIN
             RAISE lock_not_available;
         END IF;
         PERFORM FROM changeagent.published AS p JOIN changeagent.tables USING (pattern)
-        WHERE pattern = name AND p = t.stored AND fingerprint = t.fingerprint;
+        WHERE pattern = name AND p = t.stored AND fingerprint = t.fingerprint AND tracking = 'due';
         IF NOT FOUND THEN
             RAISE lock_not_available;  -- another migration or relay was faster
         ELSIF republishes THEN
@@ -106,7 +112,7 @@ BEGIN
             numbered_in = wanted.numbered_in, asked_for = wanted.asked_for, failed_fingerprint = NULL
         WHERE pattern = name;
     EXCEPTION
-        WHEN lock_not_available OR transaction_rollback OR insufficient_resources THEN
+        WHEN lock_not_available OR transaction_rollback OR insufficient_resources OR undefined_table THEN
         WHEN OTHERS THEN
             UPDATE changeagent.published SET failure = SQLERRM, failed_fingerprint = t.fingerprint WHERE pattern = name;
     END;
@@ -120,7 +126,8 @@ DECLARE
     patterns text[];
 BEGIN
     IF rel IS NULL OR new_columns IS NULL THEN
-        RAISE 'the arguments must not be null' USING HINT = 'Call it as in track_columns(''price'', new_columns => true).';
+        RAISE 'the arguments must not be null'
+            USING HINT = 'Call it as in track_columns(''price'', new_columns => true).';
     END IF;
     FOR t IN SELECT proowner::regrole AS role FROM pg_proc, pg_class AS c WHERE c.oid = rel
             AND pg_proc.oid = 'changeagent.capture'::regproc AND NOT pg_has_role(proowner, relowner, 'USAGE') LOOP

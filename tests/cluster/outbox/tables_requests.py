@@ -62,10 +62,9 @@ def test_a_migration_finishes_on_three_nodes_without_a_command(sandbox):
         wait_for("a healthy relay", lambda: not relay_findings(*nodes), every=0.2)
 
 
-@pytest.mark.parametrize("way", ["dump", "table", "base backup", "standby"])
-def test_a_migration_of_an_older_database_overwrites_nothing(sandbox, published, way):
-    """The relay is stopped until the request is there, so no comparison comes first."""
-    (node, shop, relay), copy = published, published[1].dir + "/copy"
+def lose_later_writes(shop, relay, way):
+    """Returns to an older state of the database, and leaves the relay stopped."""
+    copy = shop.dir + "/copy"
     if way in ("dump", "table"):
         execute(PROGRAMS + "pg_dump", "-Fc", "-f", copy, *["-t", "price"] * (way == "table"), shop.place(), code=0)
     else:
@@ -85,6 +84,13 @@ def test_a_migration_of_an_older_database_overwrites_nothing(sandbox, published,
         shop.start()
         if way == "standby":
             shop.sql("SELECT pg_promote()")
+
+
+@pytest.mark.parametrize("way", ["dump", "table", "base backup", "standby"])
+def test_a_migration_of_an_older_database_overwrites_nothing(sandbox, published, way):
+    """The relay is stopped until the request is there, so no comparison comes first."""
+    node, shop, relay = published
+    lose_later_writes(shop, relay, way)
     before = changes_of(node)
     shop.own(MIGRATION.replace("repair('price')", "repair('price', delete => 100)"))
     relay.start()
@@ -93,6 +99,28 @@ def test_a_migration_of_an_older_database_overwrites_nothing(sandbox, published,
     check(changes_of(node) == before, "the relay has written")
     shop.run([node], "--repair", "--delete", "1")
     check(shop.answer() == "" and repairs_itself(shop), shop.answer())
+
+
+@pytest.mark.parametrize("way, first", [("dump", "migration"), ("dump", "relay"), ("base backup", "migration"),
+                                        ("standby", "relay")])
+def test_a_tracked_migration_of_an_older_database_overwrites_nothing(published, way, first):
+    node, shop, relay = published
+    shop.own("SELECT changeagent.track_columns('price', new_columns => true)")
+    lose_later_writes(shop, relay, way)
+    before = changes_of(node)
+    if first == "relay":
+        relay.start()
+        wait_for("the comparison", lambda: shop.sql("SELECT differences FROM changeagent.tables") == "2", every=0.1)
+    shop.own("ALTER TABLE price ALTER eur TYPE text, ADD note text")
+    if first == "migration":
+        relay.start()
+    check(shop.answer().startswith("refused:") and "--repair" in shop.answer(), shop.answer())
+    shop.own("UPDATE price SET note = 'new'")
+    shop.wait_empty()
+    check(changes_of(node) == before, "the relay has written")
+    shop.run([node], "--repair", "--delete", "1")
+    check(shop.answer() == "", shop.answer())
+    check_prices(shop, node, columns="id, tenant, eur, note")
 
 
 def test_a_restored_cluster_needs_an_equal_comparison_first(sandbox, published):

@@ -1,9 +1,10 @@
 """changeagent.track_columns: a migration that knows nothing of us reaches the log, and exposes no hidden column."""
 import pytest
 from kit.changes import changes_of
+from kit.commands import execute
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
-from kit.outbox import Session, recipe, relay_findings, wait_finding
+from kit.outbox import PROGRAMS, Session, recipe, relay_findings, wait_finding
 from kit.tables import CANNOT_TELL, PAGE, PRICE, PUBLISH, Shop, check_prices
 
 SECRET = "UPDATE price SET cost = 'SECRET';"
@@ -153,7 +154,7 @@ def test_a_column_of_the_key_or_tag_can_be_renamed_but_not_dropped(shop, tracked
     check(view(shop, "key, tag") == "all/{x}|{org}/all\nshop/{org}/price/{x}|shop/{org}/price", view(shop, "*"))
     shop.run([node], "--compare")
     shop.own("ALTER TABLE price DROP org")
-    wait_for("the failures", lambda: view(shop, "tracking").count('failed: public.price has no stored column "org"') == 2)
+    wait_for("the failures", lambda: view(shop, "tracking").count("failed: public.price has no stored column") == 2)
     check("renamed or dropped" in shop.answer(), shop.answer())
     wait_finding(node, "table price is broken")
     check_harmless(node)
@@ -181,3 +182,34 @@ def test_a_table_in_use_keeps_its_proof_and_its_writers(sandbox, shop, tracked):
     wait_for("an attempt", lambda: reader.sql("SELECT count(*) FROM pg_locks WHERE NOT granted") == "1", every=0.01)
     reader.sql("SELECT changeagent.repair('price'); ALTER TABLE price RENAME amount TO total; COMMIT")
     migrate(shop, node, "", "id, tenant, total")
+
+
+def test_a_column_that_has_taken_a_renamed_ones_name_is_not_repaired_by_hand(shop, tracked):
+    node, relay = tracked
+    relay.kill()
+    shop.own("UPDATE changeagent.published SET equal_in = NULL;" + RENAME + "ALTER TABLE price RENAME cost TO eur")
+    relay.start()
+    check("renamed or dropped" in shop.run([node], "--repair", code=CANNOT_TELL), "the table is not broken")
+    check(view(shop, "tracking").startswith("refused: the table is not known"), view(shop, "*"))
+    shop.own(PUBLISH.replace("eur", "amount"))
+    shop.run([node], "--repair")
+    migrate(shop, node, "", "id, tenant, amount")
+    check_harmless(node)
+
+
+def test_the_numbers_of_columns_are_not_trusted_after_a_dump(sandbox, shop, tracked):
+    """In the restored table, `paid` has the number that `cost` had."""
+    (node, relay), saved = tracked, sandbox.dir + "/shop.dump"
+    migrate(shop, node, "ALTER TABLE price DROP eur, ADD paid int;" + PUBLISH.replace("eur", "paid") + TRACK_NEW,
+            "id, tenant, paid")
+    relay.kill()
+    execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved, shop.place(), code=0)
+    for actions in ["RENAME cost TO x"], ["RENAME cost TO x", "ADD cost text"], ["RENAME paid TO x", "ADD paid int"], []:
+        execute(PROGRAMS + "pg_restore", "--clean", "-1", "-d", shop.place(), saved, code=0)
+        alter(shop, *actions)
+        found = view(shop, "columns, tracking")
+        check(found.startswith("{id,paid,tenant}|" + ("refused: a column may" if actions else "waiting")), found)
+    relay.start()
+    migrate(shop, node, "", "id, tenant, paid")
+    migrate(shop, node, "ALTER TABLE price RENAME cost TO x; ALTER TABLE price RENAME paid TO y", "id, tenant, y")
+    check_harmless(node)
