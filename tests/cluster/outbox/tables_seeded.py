@@ -3,6 +3,7 @@
 Only the log is damaged, so the changes that the trigger has captured are the true history of each key. They must end
 in the rows of the table, and a repair may only repeat what the last of them has said."""
 import concurrent.futures
+import itertools
 import json
 import os
 import random
@@ -14,13 +15,14 @@ import pytest
 from kit.commands import endpoints_of, execute
 from kit.files import read_text
 from kit.harness import alone_when_long, ask_until, check, has_long_form, put_map, wait_for, wait_leader
-from kit.nodes import wait_level
+from kit.nodes import one_node, wait_level
 from kit.outbox import PSQL, RELAY, Relay, Session, start_pgbouncer
 from kit.tables import EQUAL, Shop, check_same, encoded, is_repair
 
 ROWS = 900
 PUBLISH = {"price": "SELECT changeagent.publish('price', 'shop/{id}', '{n%s}', '{tenant}/prices');",
            "item": "SELECT changeagent.publish('item', 'shop/{tenant}/item/{id}', '{n%s}');"}
+TRACK = "SELECT changeagent.track_columns('price'), changeagent.track_columns('item');"
 TENANTS = "acme", "a/b", ".é %", ""
 ZONES = "UTC", "Asia/Tokyo", "America/St_Johns"
 LEVELS = "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
@@ -37,7 +39,7 @@ CREATE FUNCTION again() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 END $$;
 CREATE TRIGGER a AFTER INSERT OR UPDATE ON price FOR EACH ROW WHEN (new.n % 10 = 0) EXECUTE FUNCTION again(price);
 CREATE TRIGGER a AFTER INSERT OR UPDATE ON item FOR EACH ROW WHEN (new.n % 10 = 0) EXECUTE FUNCTION again(item);
-""" + PUBLISH["price"] % ",at" + PUBLISH["item"] % ",at" + """
+""" + PUBLISH["price"] % ",at" + PUBLISH["item"] % ",at" + TRACK + """
 INSERT INTO price SELECT generate_series(0, 899), 'acme', 1;
 INSERT INTO item TABLE price;
 
@@ -56,6 +58,10 @@ STATEMENTS = (INSERT, INSERT, UPDATE, UPDATE, DELETE, DELETE + ";" + INSERT,
               "UPDATE {table} SET hidden = {n} WHERE id = {id}",
               "SAVEPOINT s;" + UPDATE + "; ROLLBACK TO s")
 SLOW = "UPDATE {table} SET n = {n} WHERE id BETWEEN {id} AND {id} + 8; SELECT FROM pg_sleep({pause})"
+# What a framework does to a published column, and to a hidden one. Each leaves the column {new} in place of {old}.
+GENERATED = (["RENAME {old} TO {new}"], ["ALTER {old} TYPE text USING {old} || id", "RENAME {old} TO {new}"],
+             ["DROP {old}", "ADD {old} text DEFAULT {value}", "RENAME {old} TO {new}"])
+SECRETS = ["secret%d" % number for number in range(100)]
 
 
 def address(table, tenant, number):
@@ -108,7 +114,8 @@ class Judge:
         elif "outbox-id" in change.get("headers", {}):
             self.captured[key] = self.by_tag[key, tag] = value
 
-    def check(self, shop, node):
+    def read(self, shop, node, hidden=()):
+        """Takes the new changes, and returns what the log should have."""
         changes, page, table = [], {"at_end": False}, {}
         while not page["at_end"]:
             page = ask_until(node.places()["api"], "list", "list_is", since=self.since, limit=10000,
@@ -121,10 +128,30 @@ class Judge:
             for row in map(json.loads, shop.sql("SET timezone = UTC; SELECT to_jsonb(t) - 'hidden' FROM %s AS t"
                                                 " WHERE tenant IS NOT NULL" % name).splitlines()):
                 key, tag = address(name, row["tenant"], row["id"])
-                table[key] = tag, row
+                table[key] = tag, {column: row[column] for column in row if column not in hidden}
+        return table
+
+    def check(self, shop, node):
+        table = self.read(shop, node)
         check_same(self.captured, table, "captured")
         check_same(self.by_tag, {(key, value[0]): value for key, value in table.items()}, "by tag")
         check_same(self.state, table, "repaired")
+
+
+class TrackingJudge(Judge):
+    """The trigger skips the writes that follow a migration, so only the end of each key's history is known."""
+
+    def take(self, change, following):
+        key, tag = change["key"], change["tags"][0]
+        value = None if change.get("delete") else (tag, json.loads(change["data"]))
+        self.state[key] = self.by_tag[key, tag] = value
+        self.repairs += is_repair(change)
+        check("SECRET" not in str(value) and (value or not is_repair(change)), change)
+
+    def check(self, shop, node):
+        table = self.read(shop, node, SECRETS)
+        check_same(self.by_tag, {(key, value[0]): value for key, value in table.items()}, "by tag")
+        check_same(self.state, table, "tracked")
 
 
 def damage(node, draw):
@@ -143,7 +170,7 @@ def migrate(migration, shop, node, draw):
     damage(node, draw)
     migration.sql("COMMIT")
     check(shop.answer(300) == "", shop.answer())
-    migration.sql("BEGIN; SELECT changeagent.unpublish('%s');" % table + PUBLISH[table] % ",at" + "COMMIT")
+    migration.sql("BEGIN; SELECT changeagent.unpublish('%s');" % table + PUBLISH[table] % ",at" + TRACK + "COMMIT")
 
 
 @has_long_form
@@ -191,3 +218,44 @@ def test_no_repair_overtakes_a_write(sandbox, way):
         check(shop.sql("SELECT is_called FROM changeagent.skipped_id_seq") == "f", "a write was skipped")
         sandbox.say("%d commits, and %d repairs that wrote %d rows" % (
             sum(writer.commits for writer in writers), rounds, judge.repairs))
+
+
+@has_long_form
+@alone_when_long
+def test_tracked_migrations_fail_no_write_and_lose_none(sandbox):
+    seed = int(os.environ.get("SEED") or random.randrange(1 << 31))
+    sandbox.say("SEED=%d" % seed)
+    draw, judge, node = random.Random(seed), TrackingJudge(), wait_level(one_node(sandbox))
+    with Shop("deadlock_timeout=50", "fsync=off") as shop, concurrent.futures.ThreadPoolExecutor(6) as threads:
+        shop.own("ALTER DATABASE shop RESET enable_indexscan;" + SCHEMA)
+        for table in PUBLISH:
+            shop.own("ALTER TABLE %s ADD secret0 text DEFAULT 'SECRET';" % table +
+                     "SELECT changeagent.track_columns('%s', new_columns => true);" % table)
+        relays = [Relay(sandbox, shop, [node], "relay%d" % number, 10, shop.relay_place()) for number in range(2)]
+        writers = [Writer(sandbox, shop, seed, number) for number in range(6)]
+        shop.wait_backfilled()
+        shop.own("ALTER TABLE price ADD note0 text DEFAULT 'a'; ALTER TABLE item ADD note0 text DEFAULT 'a'")
+        for number in range(sandbox.times(1, 20)):
+            stop = threading.Event()
+            writing = [threads.submit(writer.run, stop) for writer in writers]
+            try:
+                for table, name in itertools.product(PUBLISH, ("note", "secret")):
+                    for action in draw.choice(GENERATED):
+                        shop.own("ALTER TABLE %s " % table + action.format(
+                            old=name + str(number), new=name + str(number + 1), value="'%s'" % name.upper()))
+                        if name == "secret" and "ADD" in action:  # unseen, it would be a new column after the rename
+                            wait_for("a look", lambda: "due" not in shop.sql("SELECT tracking FROM changeagent.tables"),
+                                     every=0.1)
+                victim = draw.choice(relays)
+                victim.kill()
+                victim.start()
+                check(shop.answer(300) == "", shop.answer())
+            finally:
+                stop.set()
+            for writer in writing:
+                writer.result()
+            shop.wait_empty()
+            judge.check(shop, node)
+        deadlocks = re.findall(r"Process \d+: .*begin_comparison.*", read_text(shop.dir, "log.txt"))
+        check(not deadlocks and judge.repairs > 0, (deadlocks, judge.repairs))
+        sandbox.say("%d commits, and %d repaired rows" % (sum(writer.commits for writer in writers), judge.repairs))
