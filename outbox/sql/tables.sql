@@ -111,34 +111,8 @@ LATERAL (SELECT (max(seen_at) > coalesce(compared_at, '-infinity')) IS TRUE AS s
 concat_ws('.', (1000000 * extract(epoch FROM pg_postmaster_start_time()))::bigint,
           (SELECT oid FROM pg_database WHERE datname = current_database()),
           pg_relation_filenode(to_regclass('changeagent.outbox'))) AS server,
-concat(server, '/', rel::oid) AS identity,
-LATERAL (SELECT CASE WHEN new_columns IS NOT NULL THEN changeagent.migrated(p::changeagent.published, rel, identity) END
-         AS wanted OFFSET 0) AS migration,
-hashtextextended(concat_ws(' ', server, files, versions, examined.primary_key, extract(epoch FROM asked_at),
-                           (wanted).columns, (wanted).numbered, (wanted).asked_for,
-                           CASE WHEN has_own_types THEN changeagent.labels_of(rel, columns) END,
-                           (SELECT xmin FROM pg_class WHERE oid = to_regclass('changeagent.outbox'))), 0) AS hash,
-to_hex(hash) AS fingerprint,
-LATERAL (SELECT
-    CASE WHEN columns IS NULL THEN NULL
-         WHEN rel IS NULL THEN 'the table or its trigger was dropped; call changeagent.publish or unpublish'
-         WHEN (SELECT bool_or(NOT is_trusted) FROM changeagent.triggers AS t
-               WHERE t.rel = triggers.rel AND t.trigger = p.trigger)
-             THEN 'another role than the owner may have created its trigger; call changeagent.publish '
-                  'with its tag and a list of columns, or unpublish'
-         WHEN count > 2 THEN 'a copy of the table has its triggers; drop the copy, or call changeagent.publish again'
-         WHEN rel <> (SELECT c.oid FROM parse_ident(table_name) AS name, pg_class AS c, pg_namespace AS n
-                      WHERE (nspname, relname, relnamespace) = (name[1], name[2], n.oid) AND relkind IN ('r', 'p'))
-             THEN 'another table has taken its name; call changeagent.publish for the right one'
-         WHEN obstacle IS NOT NULL THEN obstacle
-         WHEN count < 2 OR NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
-         WHEN misses_subscription THEN format('its triggers miss the writes of a subscription; run ALTER TABLE %s '
-             'ENABLE ALWAYS TRIGGER %2$I, ENABLE ALWAYS TRIGGER %2$s_truncate', rel, p.trigger COLLATE "default")
-    END AS stopped OFFSET 0) AS trouble,
-LATERAL (SELECT CASE WHEN columns IS NULL THEN split_part(equal_in, '/', 1) = server
-                     ELSE equal_in = identity AND count = 2 AND is_enabled AND is_logged END IS TRUE
-         AS repairs_itself) AS proof,
-LATERAL (SELECT
+-- The rest is nested, because more items in the outer FROM would multiply the time for planning.
+LATERAL (SELECT *,
     CASE WHEN new_columns IS NULL OR columns IS NULL THEN NULL
          WHEN stopped IS NOT NULL THEN 'refused: ' || stopped
          WHEN (wanted).pattern IS NULL THEN 'current'
@@ -150,6 +124,30 @@ LATERAL (SELECT
              OR backfills AND numbered_in = identity THEN 'due'
          WHEN columns <@ (wanted).columns AND compared_fingerprint IS DISTINCT FROM fingerprint THEN 'waiting'
          ELSE 'refused: the table is not known to have been equal to the log, which may have the last copy of a row; '
-              'if this is the right database, '
-             || CASE WHEN columns <@ (wanted).columns THEN '' ELSE 'call changeagent.publish with the new columns, and ' END
-             || 'run changeagent-outbox --repair' END AS tracking OFFSET 0) AS tracked;
+              'if this is the right database, run changeagent-outbox --repair' END AS tracking
+    FROM (SELECT *, to_hex(hashtextextended(concat_ws(' ', server, files, versions, examined.primary_key,
+        extract(epoch FROM asked_at), (wanted).columns, (wanted).numbered, (wanted).asked_for,
+        CASE WHEN has_own_types THEN changeagent.labels_of(rel, columns) END,
+        (SELECT xmin FROM pg_class WHERE oid = to_regclass('changeagent.outbox'))), 0)) AS fingerprint
+    FROM (SELECT identity,
+        CASE WHEN columns IS NULL THEN NULL
+             WHEN rel IS NULL THEN 'the table or its trigger was dropped; call changeagent.publish or unpublish'
+             WHEN (SELECT bool_or(NOT is_trusted) FROM changeagent.triggers AS t
+                   WHERE t.rel = triggers.rel AND t.trigger = p.trigger)
+                 THEN 'another role than the owner may have created its trigger; call changeagent.publish '
+                      'with its tag and a list of columns, or unpublish'
+             WHEN count > 2
+                 THEN 'a copy of the table has its triggers; drop the copy, or call changeagent.publish again'
+             WHEN rel <> (SELECT c.oid FROM parse_ident(table_name) AS name, pg_class AS c, pg_namespace AS n
+                          WHERE (nspname, relname, relnamespace) = (name[1], name[2], n.oid) AND relkind IN ('r', 'p'))
+                 THEN 'another table has taken its name; call changeagent.publish for the right one'
+             WHEN obstacle IS NOT NULL THEN obstacle
+             WHEN count < 2 OR NOT is_enabled THEN 'a trigger is disabled or missing; call changeagent.publish again'
+             WHEN misses_subscription THEN format('its triggers miss the writes of a subscription; run ALTER TABLE %s '
+                 'ENABLE ALWAYS TRIGGER %2$I, ENABLE ALWAYS TRIGGER %2$s_truncate', rel, p.trigger COLLATE "default")
+        END AS stopped,
+        CASE WHEN columns IS NULL THEN split_part(equal_in, '/', 1) = server
+             ELSE equal_in = identity AND count = 2 AND is_enabled AND is_logged END IS TRUE AS repairs_itself,
+        CASE WHEN new_columns IS NOT NULL THEN changeagent.migrated(p::changeagent.published, rel, identity)
+        END AS wanted
+    FROM concat(server, '/', rel::oid) AS identity OFFSET 0) AS facts OFFSET 0) AS hashed OFFSET 0) AS state;

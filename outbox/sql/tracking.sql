@@ -87,6 +87,9 @@ DECLARE
     wanted changeagent.published;
     republishes boolean;
 BEGIN
+    IF NOT EXISTS (SELECT FROM changeagent.published WHERE pattern = name AND new_columns IS NOT NULL) THEN
+        RETURN;  -- without the time for the view
+    END IF;
     SELECT rel, fingerprint, p AS stored, changeagent.migrated(p, rel, server || '/' || rel::oid) AS wanted INTO t
     FROM changeagent.published AS p JOIN changeagent.tables USING (pattern) WHERE pattern = name AND tracking = 'due';
     IF NOT FOUND THEN

@@ -204,7 +204,7 @@ def test_the_numbers_of_columns_are_not_trusted_after_a_dump(sandbox, shop, trac
             "id, tenant, paid")
     relay.kill()
     execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved, shop.place(), code=0)
-    for actions in ["RENAME cost TO x"], ["RENAME cost TO x", "ADD cost text"], ["RENAME paid TO x", "ADD paid int"], []:
+    for actions in ["RENAME cost TO x"], ["RENAME cost TO x", "ADD cost int"], ["RENAME paid TO x", "ADD paid int"], []:
         execute(PROGRAMS + "pg_restore", "--clean", "-1", "-d", shop.place(), saved, code=0)
         alter(shop, *actions)
         found = view(shop, "columns, tracking")
