@@ -79,6 +79,11 @@ bench-large: all $(OUT)/tests/bench/large_load
 bench-tables: all
 	@/usr/bin/python3 -B tests/bench/tables_bench.py $(TABLES)
 
+# make bench-sync-tables  Measure what the flag --tables of sync costs, and what it saves a join.
+.PHONY: bench-sync-tables
+bench-sync-tables: all
+	@/usr/bin/python3 -B tests/bench/sync_tables_bench.py
+
 # make bench-clients  Compare the speed of the Python and Node libraries with that of the C library.
 .PHONY: bench-clients
 bench-clients: all $(OUT)/tests/conformance/driver node-library

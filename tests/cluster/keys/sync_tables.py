@@ -46,7 +46,8 @@ def test_a_column_exists_only_while_all_rows_have_it(sandbox):
     tenant.put({"price/3": {"amount": 3}})
     same(tenant.once(), "")
     same(tenant.query("SELECT sum(amount) FROM price"), [(6,)])
-    dump = subprocess.run(["sqlite3", tenant.path, ".dump"], capture_output=True, text=True, check=True).stdout
+    with tenant.connect() as db:
+        dump = "".join(db.iterdump())
     check("cost" not in dump and "hunter2" not in dump, dump)
 
 
@@ -174,6 +175,8 @@ def test_edits_are_rejected_or_undone(sandbox):
             ['DROP TRIGGER "about_columns/only sync may DELETE"', "DELETE FROM about_columns"],
             ["UPDATE changes SET data = '{}'"])):
         tenant.query(*edits)
+        if "changes" in edits[0]:
+            tenant.wait_log("was edited")
         tenant.put({"other/1": {"a": turn}})
         tenant.wait_current()
         tenant.check_tables()

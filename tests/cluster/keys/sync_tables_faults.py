@@ -56,29 +56,28 @@ def test_a_sum_during_a_rename_is_right_or_fails(sandbox, journal):
 def test_kills_leave_the_tables_equal_to_changes(sandbox, journal):
     seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
     sandbox.say("SEED=%d" % seed)
-    tenant, draw, caught_up = create(sandbox, journal), random.Random(seed), 0
+    tenant, draw = create(sandbox, journal), random.Random(seed)
+    rounds, delay_s, interrupted, caught_up = sandbox.times(10, 100), 0.05, 0, 0
 
     def write():
         table, field = draw.choice("abc"), draw.choice(["eur", "amount"])
         values = draw.sample([None, 1, 2 ** 60 + 1, 0.5, "7", True, [1]], draw.randint(1, 2))
         tenant.put({"%s/%d" % (table, id): None if draw.random() < 0.1 else {"id": id, field: draw.choice(values)}
                     for id in draw.sample(range(1000), draw.choice([1, 300, 1000, 1000]))})
-    for _ in range(3):
-        write()
-    begin = time.monotonic()
-    tenant.once()
-    run_s, rounds = min(time.monotonic() - begin, 0.3), sandbox.times(10, 100)
     for _ in range(rounds):
         write()
         tenant.start()
-        time.sleep(draw.uniform(0, 1.2 * run_s))
+        time.sleep(draw.uniform(0.7, 1.1) * delay_s)
         check(tenant.process.poll() is None, "it has exited")
         tenant.kill()
+        interrupted += os.path.exists(tenant.path + "-journal")
         tenant.check_tables()
-        caught_up += tenant.read()[0] == tenant.last_id
-    sandbox.say("%d of %d kills came after the commit" % (caught_up, rounds))
-    tenant.start().wait_current()
-    tenant.check_tables()
+        is_current = tenant.read()[0] == tenant.last_id
+        caught_up += is_current
+        delay_s *= 0.8 if is_current else 1.25  # keeps the kills near the commit
+        tenant.once()
+        tenant.check_tables()
+    sandbox.say("of %d kills, %d left a journal, and %d came after the commit" % (rounds, interrupted, caught_up))
 
 
 @each_journal
