@@ -1,4 +1,4 @@
-"""changeagent.track_columns: a migration that knows nothing of us reaches the log, and exposes no hidden column."""
+"""track_columns in docs/postgresql.md: an ordinary migration reaches the log, and exposes no hidden column."""
 import pytest
 from kit.changes import changes_of
 from kit.commands import execute
