@@ -163,4 +163,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: dccf05943c9fc567
+# checksum: 696fb10772301a53

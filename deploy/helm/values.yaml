@@ -123,6 +123,26 @@ checkpointer:
   affinity: {}
   priorityClassName: ""
 
+# The relay for one PostgreSQL database. See "The relay" in docs/kubernetes.md.
+outbox:
+  enabled: false
+  replicas: 1  # one is active, and the others wait
+  postgres: ""  # a connection string without the password, such as "host=db dbname=shop user=changeagent-outbox"
+  # A Secret with the password of that user, and its key in the Secret.
+  passwordSecret: ""
+  passwordKey: password
+  # A ConfigMap whose key ca.crt has the CA of the database. It makes sslmode=verify-full the default.
+  caConfigMap: ""
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+  extraArgs: []
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+
 backup:
   enabled: false
   schedule: "17 3 * * *"

@@ -32,11 +32,14 @@ VARIANTS = [
          checkpointer=dict(POD, enabled=True, replicas=2, scopes=["*", "a/*"], everySeconds=2592000, storage=STORAGE,
                            store="https://s3.example.com/cp", url="https://example.com/cp", caConfigMap="ca",
                            s3={"region": "eu-north-1", "secret": "s3"}, extraArgs=["--hold-s=60"]),
+         outbox=dict(POD, enabled=True, replicas=2, postgres="host=a,b dbname='a: \"b\"'", passwordSecret="1",
+                     passwordKey="2", caConfigMap="3", extraArgs=["--on-rejection=park"]),
          backup=dict(POD, enabled=True, schedule="*/5 * * * *", keep=2, timeoutSeconds=1000000, storage=STORAGE)),
     {"discovery": "kubernetes", "serviceAccountName": "own", "podDisruptionBudget": {"enabled": False},
      "forceRevision": 2,
      "gateway": {"enabled": True, "plain": True, "serviceMonitor": {"enabled": True}},
      "checkpointer": {"enabled": True, "store": "http://files/cp"},
+     "outbox": {"enabled": True, "postgres": "postgresql://relay@db:5432/shop?application_name=a@b"},
      "backup": {"enabled": True, "storage": {"existingClaim": "own"}}},
     {"discovery": "kubernetes", "rbac": {"create": False}, "replicas": 1, "restore": {"claim": "own", "backup": "x"},
      "checkpointer": {"enabled": True, "store": "https://s3.example.com/cp", "s3": {"region": "eu-north-1"},
@@ -51,6 +54,10 @@ MISTAKES = [
     ({"checkpointer": {"enabled": True, "store": "https://s3/cp", "s3": {"secret": "s3"}}}, "s3.region"),
     ({"gateway": {"enabled": True, "plain": True, "extraArgs": ["--prefix=/ca"]}}, "gateway.prefix"),
     ({"restore": {"claim": "own", "backup": "x"}}, "replicas=1"),
+    ({"outbox": {"enabled": True}}, "outbox.postgres"),
+    *(({"outbox": {"enabled": True, "postgres": "shop", **values}}, "outbox.passwordSecret") for values in (
+        {"postgres": "host=db password = SECRET"}, {"postgres": "postgresql://relay:SECRET@db/shop"},
+        {"postgres": "postgresql://db/shop?password=SECRET"}, {"extraArgs": ["--postgres", "password=SECRET"]})),
 ]
 
 
@@ -95,11 +102,11 @@ def test_every_option_is_valid(release):
         run("helm", "lint", "--strict", CHART, "--values", "-", stdin=json.dumps(values))
         apply_strictly(release, release.helm("template", values=values))
     required = release.helm("template", values=VARIANTS[1]).count("requiredDuringSchedulingIgnoredDuringExecution")
-    check(required == 4, "%d of 4 components have their affinity" % required)
+    check(required == 5, "%d of 5 components have their affinity" % required)
     apply_strictly(release, pathlib.Path(CHART, "examples", "sync-sidecar.yaml").read_text())
     for values, advice in MISTAKES:
         error = release.helm("template", values=values, code=1)
-        check(advice in error, "%r: %s" % (values, error))
+        check(advice in error and "SECRET" not in error, "%r: %s" % (values, error))
     check(release.helm("template", values={}).strip() in pathlib.Path(MANIFEST).read_text(),
           "scripts/kubernetes.yaml is not the rendered default: run make kubernetes-manifest")
 
@@ -115,6 +122,7 @@ def test_conventions_of_helm(release):
     release.helm("template", values=dict(
         empty, extraArgs=None, podSecurityContext=None, forceRevision=None, backup=dict(empty, enabled=True),
         gateway=dict(empty, enabled=True, plain=True, extraArgs=None, serviceMonitor={"enabled": True, "labels": None}),
+        outbox=dict(empty, enabled=True, postgres="shop", extraArgs=None),
         checkpointer=dict(empty, enabled=True, store="http://files/cp", extraArgs=None)))
 
     parent = release.dir / "parent"
@@ -124,6 +132,23 @@ def test_conventions_of_helm(release):
         "dependencies": [{"name": "changeagent", "version": "*", "condition": "changeagent.enabled"}]}))
     rendered = run("helm", "template", "shop", parent, "--set", "changeagent.enabled=true")
     check("kind: StatefulSet" in rendered, "as a dependency: %s" % rendered)
+
+
+def test_a_release_without_the_values_of_the_relay_is_upgraded(release):
+    """--reuse-values ignores the defaults of the new chart."""
+    earlier = shutil.copytree(CHART, release.dir / "earlier")
+    (earlier / "templates" / "outbox.yaml").unlink()
+    values = yaml.safe_load((earlier / "values.yaml").read_text())
+    del values["outbox"]
+    (earlier / "values.yaml").write_text(json.dumps(values))
+    run("helm", "install", release.name, earlier, "--set", "replicas=0")
+    before = run("helm", "get", "manifest", release.name)
+    release.helm("upgrade", "--reuse-values", values={})
+    check(run("helm", "get", "manifest", release.name) == before, "the upgrade has changed the release")
+    release.helm("upgrade", "--reuse-values",
+                 values={"outbox": {"enabled": True, "postgres": "shop", "passwordSecret": "own"}})
+    spec = release.get("deployments/changeagent-outbox", "apis/apps/v1")["spec"]
+    check(spec["replicas"] == 1 and '"key": "password"' in json.dumps(spec), "the defaults are missing: %r" % spec)
 
 
 def test_the_default_image(release):

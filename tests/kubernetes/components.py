@@ -1,7 +1,8 @@
-"""The gateway, the checkpointer and the example with sync, each in its pod."""
+"""The gateway, the checkpointer, the relay and the example with sync, each in its pod."""
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 
 import images
@@ -9,10 +10,13 @@ import yaml
 from control_plane import HOST_IP, run
 from kit.files import write_files
 from kit.harness import check, wait_for
+from kit.outbox import AS_POSTGRES
+from kit.tables import PRICE, PUBLISH, Shop
 from release import CHART, PATIENCE_S, from_the_manual
 
 S3_URL, S3_REGION = "https://%s:9000" % HOST_IP, "us-east-1"
 S3_KEYS = {"AWS_ACCESS_KEY_ID": "checkpointer", "AWS_SECRET_ACCESS_KEY": "only-for-this-test"}
+PASSWORD = "only-for-this-test $(HOME) '\\:"
 DRAINING_SERVER = "busybox httpd -f -p 8080 -h /www & trap 'kill $!; busybox sleep 13; exit' TERM; wait"
 
 
@@ -158,3 +162,76 @@ def test_prometheus_scrapes_each_gateway_and_keeps_its_labels(release):
     selected = [item["metadata"]["name"] for item in objects if item["kind"] == "Service"
                 and monitor["selector"]["matchLabels"].items() <= item["metadata"]["labels"].items()]
     check(len(selected) == 1, "each gateway is scraped through all of %s" % selected)
+
+
+def serve_as_db(release, shop):
+    """Pods reach the database through the Service `db`, and only with TLS and the password."""
+    certificate, key = make_certificate(release.dir / "db-tls", "DNS:db")
+    for source, name in (certificate, "server.crt"), (key, "server.key"):
+        shutil.chown(shutil.copy(source, pathlib.Path(shop.dir, "data", name)), "postgres")
+    with open(shop.dir + "/data/pg_hba.conf", "a") as rules:
+        print("hostssl shop all 10.0.0.0/8 scram-sha-256", file=rules)
+    shop.sql("""SET password_encryption = 'scram-sha-256'; ALTER ROLE "changeagent-outbox" PASSWORD $x$%s$x$;
+                ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf()""" % PASSWORD)
+    release.kubectl("create", "configmap", "db-ca", "--from-file=ca.crt=%s" % certificate)
+    ports = [{"name": "postgres", "port": 5432}]
+    release.kubectl("create", "-f", "-", stdin=yaml.safe_dump_all([
+        {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db"}, "spec": {"ports": ports}},
+        {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4", "ports": ports,
+         "metadata": {"name": "db", "labels": {"kubernetes.io/service-name": "db"}},
+         "endpoints": [{"addresses": [HOST_IP]}]}]))
+
+
+def test_the_relay_delivers_the_rows_of_a_database(release):
+    def wait_price(number, eur):
+        def price():
+            listed = release.execute(0, "scan", "shop/t1/price/%d" % number, "-o", "ndjson").splitlines()
+            return [json.loads(json.loads(line)["data"])["eur"] for line in listed]
+        wait_for("row %d to cost %d" % (number, eur), lambda: price() == [eur], every=1, seconds=PATIENCE_S)
+
+    def logs():
+        return release.kubectl("logs", "--selector=app=changeagent-outbox", "--tail=-1", "--ignore-errors")
+
+    def upgrade(values):
+        run("helm", "upgrade", release.name, CHART, "--reuse-values", "--set", values)
+
+    release.create_secrets()
+    release.apply(replicas=1)
+    database = Shop("listen_addresses=" + HOST_IP)
+    database.prefix = AS_POSTGRES  # it stays in the network of the nodes, which has no route out
+    with database as shop:
+        shop.own(PRICE % 2 + PUBLISH)
+        serve_as_db(release, shop)
+        release.wait_healthy()
+        (release.dir / "password").write_text(PASSWORD)
+        release.shell(from_the_manual("The relay"))
+        wait_price(1, 1)
+        shop.own("INSERT INTO price VALUES (3, 't1', 30)")
+        wait_price(3, 30)
+        check(not re.search("cannot_report|not_watched|E_DENIED", logs()), logs())
+        shown = logs() + release.kubectl("get", "all,configmaps", "-o", "yaml")
+        shown += run("helm", "get", "all", release.name)
+        check(PASSWORD.split()[0] not in shown, "the password is visible outside of its Secret")
+
+        run("kubectl", "create", "configmap", "other-ca",
+            "--from-file=ca.crt=%s" % make_certificate(release.dir / "other-tls", "DNS:db")[0])
+        upgrade("outbox.caConfigMap=other-ca")
+        release.kubectl("rollout", "status", "deployment/changeagent-outbox", "--timeout=%ds" % PATIENCE_S)
+        wait_for("the certificate to be rejected", lambda: "certificate verify failed" in logs(), every=1,
+                 seconds=PATIENCE_S)
+        upgrade("outbox.caConfigMap=db-ca,outbox.replicas=2")
+        wait_for("one of two relays to wait", lambda: "relay_waits" in logs(), every=1, seconds=PATIENCE_S)
+
+        # A repair keeps its differences in a temporary file.
+        wait_for("a comparison", lambda: shop.sql("SELECT repairs_itself FROM changeagent.tables") == "t", every=1,
+                 seconds=PATIENCE_S)
+        shop.own("BEGIN; ALTER TABLE price ALTER eur TYPE int USING eur * 2;"
+                 "SELECT changeagent.repair('price'); COMMIT")
+        wait_price(3, 60)
+        check(shop.answer(PATIENCE_S) == "", "the repair has failed")
+        check("outbox.shop" in release.execute(0, "consumer", "list"), "the cluster does not watch the relay")
+
+        shop.own("INSERT INTO changeagent.outbox (key, tags, data) VALUES ('site/index.html', '{site}', 'forged')")
+        wait_for("a key outside of shop/ to be denied", lambda: re.search("outbox_stuck.*E_DENIED", logs()), every=1,
+                 seconds=PATIENCE_S)
+        check(not [pod.name for pod in release.pods("changeagent-outbox").values() if pod.restarts], "a relay exited")

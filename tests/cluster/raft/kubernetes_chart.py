@@ -6,7 +6,7 @@ import re
 import subprocess
 
 import yaml
-from kit.commands import execute
+from kit.commands import CHANGEAGENT, execute
 from kit.harness import ROOT, check, tool
 
 
@@ -55,14 +55,15 @@ def test_one_command_creates_the_secrets_of_the_chart(sandbox):
     authority = pathlib.Path(sandbox.dir, "the ca")
     servers = create_secrets("--name", "log", "-n", "data", authority)
     check(list(servers) == [("Secret", "log")], "without components: %r" % list(servers))
-    words = ("--name=log", "--namespace=data", authority, "gateway", "checkpointer", "backup")
+    execute(CHANGEAGENT, "authority", "sign", authority, "client", "outbox", "--write", "shop/*", code=0)
+    words = ("--name=log", "--namespace=data", authority, "gateway", "checkpointer", "outbox", "backup")
     secrets = create_secrets(*words)
     check(secrets["Secret", "log"] == servers["Secret", "log"], "the servers got other credentials")
     check(create_secrets(*words) == secrets, "a second run changed something")
     files = {name: sorted(secret["data"]) for (_, name), secret in secrets.items()}
     check(files == {"log": ["log-%d.cred" % index for index in range(9)], "log-metrics": ["metrics.token"],
                     "log-gateway": ["gateway.cred", "gateway.tokens"], "log-checkpointer": ["checkpointer.cred"],
-                    "log-backup": ["backup.cred"]}, "the files: %r" % files)
+                    "log-outbox": ["outbox.cred"], "log-backup": ["backup.cred"]}, "the files: %r" % files)
     for secret in secrets.values():
         check(secret["metadata"]["namespace"] == "data", "the namespace: %r" % secret["metadata"])
         for name, data in secret["data"].items():
@@ -72,7 +73,8 @@ def test_one_command_creates_the_secrets_of_the_chart(sandbox):
     check(token.split()[-1] == "monitor", "the token for the metrics can read values: %s" % token)
 
     unused = pathlib.Path(sandbox.dir, "unused")
-    for words, advice in (([], "is missing"), ([unused, "outbox"], "unknown component"),
+    for words, advice in (([], "is missing"), ([unused, "relay"], "unknown component"),
+                          ([unused, "outbox"], "outbox.cred is missing"),
                           ([unused, "--name"], "a value"), (["--name", "a" * 31, unused], "at most 30"),
                           (["--force", unused], "unknown option")):
         check(advice in create_secrets(*words, code=2), "no advice for %r" % words)
