@@ -51,6 +51,17 @@ def test_a_column_exists_only_while_all_rows_have_it(sandbox):
     check("cost" not in dump and "hunter2" not in dump, dump)
 
 
+def test_a_type_does_not_depend_on_earlier_values(sandbox):
+    tenant = Tenant(sandbox)
+    tenant.put({"price/1": {"eur": 3}})
+    for value in 0.5, "text", 2 ** 60:
+        tenant.put({"price/2": {"eur": value}})
+        tenant.once("--tables")
+        tenant.put({"price/2": None})
+        tenant.once()
+        same(tenant.query("SELECT eur / 2 FROM price"), [(1,)])
+
+
 def test_odd_names_and_values_give_a_right_table_or_a_warning(sandbox):
     tenant = Tenant(sandbox)
     row = {name: name for name in ('a"b', "a'b", "a.b", "$", "", "%s", "é", "É", "select", "true", "rowid", "x" * 255)}
