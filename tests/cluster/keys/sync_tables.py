@@ -146,7 +146,7 @@ def test_views_and_indexes_survive_unless_they_do_not_fit(sandbox):
         db.execute("CREATE INDEX by_mine ON price (unit COLLATE mine)")
     tenant.put({"price/1": None})
     check("index was dropped (no such collation" in tenant.once(), "there is no warning of the collation")
-    same(tenant.query("SELECT name FROM sqlite_master WHERE name GLOB 'by_*'"), [("by_id",)])
+    same(tenant.query("SELECT name FROM sqlite_master WHERE name GLOB 'by_*'"), [("by_id",), ("by_unit",)])
     same(tenant.query("SELECT * FROM ids"), [(2,)])
     with contextlib.closing(sqlite3.connect(tenant.path)) as db:
         db.create_function("mine", 1, abs, deterministic=True)
@@ -154,6 +154,30 @@ def test_views_and_indexes_survive_unless_they_do_not_fit(sandbox):
     tenant.put({"price/2": None})
     tenant.once()
     same(tenant.tables(), {"price": []})
+
+
+def test_an_index_returns_with_its_column(sandbox):
+    tenant, indexes = Tenant(sandbox), "SELECT name FROM pragma_index_list('price')"
+    tenant.put({"price/1": {"eur": 1}})
+    tenant.once("--tables")
+    tenant.query("CREATE INDEX by_eur ON price (eur)")
+    for field, wanted in ("amount", []), ("eur", [("by_eur",)]):
+        tenant.put({"price/1": {field: 1}})
+        tenant.once()
+        tenant.query("DROP TABLE about_columns")
+        tenant.once()
+        same(tenant.query(indexes), wanted)
+    tenant.query("DROP INDEX by_eur")
+    tenant.put({"price/1": {"eur": 0.5}})
+    same((tenant.once(), tenant.query(indexes)), ("", []))
+
+
+def test_a_trigger_of_the_user_causes_a_warning(sandbox):
+    tenant = Tenant(sandbox)
+    tenant.put({"price/1": {"eur": 1}})
+    tenant.once("--tables")
+    tenant.query("CREATE TRIGGER mine AFTER DELETE ON Price BEGIN SELECT 1; END")
+    check("trigger 'mine', which never fires" in tenant.once(), "there is no warning")
 
 
 def test_only_an_empty_table_of_the_user_is_replaced(sandbox):
