@@ -1,7 +1,9 @@
 #include "delivery/sync/table_names.h"
 
+#include "common/text.h"
 #include "common/utf8.h"
 #include "delivery/format/prefix_marker.h"
+#include "protocol/log/change.h"
 
 static const char *text_of(sqlite3_value *value)
 {
@@ -40,23 +42,49 @@ static const char *end_of_tag(const char *key, const char *tags)
     return *key == '/' ? key : NULL;
 }
 
-static void directory_of(sqlite3_context *context, int count, sqlite3_value **values)
+/* Returns the first of the comma-separated patterns that matches the key, or NULL. */
+static const char *find_pattern(const char *key, const char *list)
+{
+    for (; *list != '\0'; list += *list == ',') {
+        const char *start = list, *end = list + strcspn(list, ","), *rest = key;
+        for (; list < end && (*list == '*' || *list == *rest); list++)
+            rest += *list == '*' ? strcspn(rest, "/") : 1;
+        if (list == end && *rest == '\0')
+            return start;
+        list = end;
+    }
+    return NULL;
+}
+
+static void pattern_of(sqlite3_context *context, int count, sqlite3_value **values)
 {
     const char *key = text_of(values[0]), *end = end_of_tag(key, text_of(values[1]));
     const char *rest = key + strnlen(key, strlen(sqlite3_user_data(context)));
-    if (end == NULL || (end < rest && sqlite3_value_int(values[2]) != 0))
+    const char *given = find_pattern(key, text_of(values[2]));
+    char pattern[2 * CHANGE_KEY_MAX + 1];
+    if (end == NULL)
         end = strchr(rest, '/') != NULL ? strchr(rest, '/') : strrchr(key, '/');
+    size_t size = end != NULL ? min_u64((size_t)(end - key), CHANGE_KEY_MAX) : 0;
+    memcpy(pattern, key, size);
+    for (; end != NULL && size + 2 < sizeof pattern; end = strchr(end + 1, '/'), size += 2)
+        memcpy(pattern + size, "/*", 3);
     if (!prefix_marker_is_key(SPAN_TEXT(key)))
-        sqlite3_result_text(context, key, end != NULL ? (int)(end - key) : 0, SQLITE_TRANSIENT);
+        sqlite3_result_text(context, given != NULL ? given : pattern,
+                            (int)(given != NULL ? strcspn(given, ",") : size), SQLITE_TRANSIENT);
 }
 
 static void table_name(sqlite3_context *context, int count, sqlite3_value **values)
 {
-    const char *directory = text_of(values[0]), *slash = strrchr(directory, '/');
-    const char *last = slash != NULL ? slash + 1 : directory;
+    const char *pattern = text_of(values[0]), *end = pattern + strlen(pattern);
+    while (end > pattern && end[-1] == '*')
+        end -= 1 + (end - pattern > 1 && end[-2] == '/');
+    const char *word = end;
+    while (word > pattern && word[-1] != '/')
+        word--;
     char name[TABLE_NAME_BYTES_MAX + 2] = "_";
-    if (is_usable(last))
-        memcpy(name + 1, last, strlen(last) + 1);
+    if (!span_to_string(name + 1, sizeof name - 1, SPAN(word, (size_t)(end - word))) ||
+        !is_usable(name + 1))
+        name[1] = '\0';
     sqlite3_result_text(context, name + !is_reserved(name + 1), -1, SQLITE_TRANSIENT);
 }
 
@@ -69,8 +97,8 @@ enum err table_names_register(struct sqlite_file *database, const char *prefix)
 {
     const int flags = SQLITE_UTF8 | SQLITE_DIRECTONLY;
     sqlite3 *db = database->db;
-    int result = sqlite3_create_function(db, "directory_of", 3, flags, (void *)(uintptr_t)prefix,
-                                         directory_of, NULL, NULL);
+    int result = sqlite3_create_function(db, "pattern_of", 3, flags, (void *)(uintptr_t)prefix,
+                                         pattern_of, NULL, NULL);
     result |= sqlite3_create_function(db, "table_name", 1, flags, NULL, table_name, NULL, NULL);
     result |= sqlite3_create_function(db, "is_name", 1, flags, NULL, is_name, NULL, NULL);
     return sqlite_file_check(database, result);

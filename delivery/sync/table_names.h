@@ -1,10 +1,11 @@
 /* table_names.h - SQL functions that tell to which table of `sync --tables` a key belongs.
  *
- * directory_of(key, tags, is_below)  The directory of the key that its first tag names. Otherwise,
- *     the first directory below the prefix, or else the key's own. If `is_below` is true, a tag
- *     counts only if its directory is below the prefix. NULL for a marker (prefix_marker.h).
- * table_name(directory)  Its last part, with an underscore if that name is reserved. Empty if
- *     is_name rejects it.
+ * pattern_of(key, tags, patterns)  The first of the comma-separated patterns that matches the key.
+ *     Otherwise, the key with a star for each part after its directory, which is the one that its
+ *     first tag names, or the first below the prefix, or its own. NULL for a marker
+ *     (prefix_marker.h).
+ * table_name(pattern)  Its last word, with an underscore if that name is reserved. Empty if is_name
+ *     rejects it.
  * is_name(text)  True for at most TABLE_NAME_BYTES_MAX bytes of UTF-8 without control
  *     characters. */
 #ifndef DELIVERY_SYNC_TABLE_NAMES_H

@@ -78,7 +78,7 @@ def test_odd_names_and_values_give_a_right_table_or_a_warning(sandbox):
         said = tenant.once()
         check("field%d has no column for" % number in said and "\x1b" not in said, said)
         same(tenant.tables()["field%d" % number], [{"b": 2} if field == "A" else {"a": 1, "b": 2}])
-    tenant.put({"twice/1": b'{"a": 1, "a": 2, "b": 1, "b": "2"}', "twice/2": {"b": 3}, "twice//incomplete": {}})
+    tenant.put({"twice/1": b'{"a": 1, "a": 2, "b": 1, "b": "2"}', "twice/2": {"b": 3}})
     tenant.once()
     same(tenant.tables()["twice"], [{"b": "2"}, {"b": 3}])
     before = tenant.tables()
@@ -94,19 +94,21 @@ def test_odd_names_and_values_give_a_right_table_or_a_warning(sandbox):
 
 
 @pytest.mark.parametrize("first, second, name", [
-    ("price", "Price", "price"), ("eu/price", "us/price", "price"), ("_about", "about", "_about")])
+    ("price", "Price", "price"), ("eu/price", "us/price", "price"), ("_about", "about", "_about"),
+    ("price", "price/1/part", "price")])
 def test_directories_with_one_name_are_not_merged(sandbox, first, second, name):
     tenant = Tenant(sandbox)
     tenant.put({first + "/1": {"a": 1}}, tag="app/" + first)
     tenant.once("--tables")
-    tenant.put({second + "/1": {"a": 2}}, tag="app/" + second)
+    tenant.put({second + "/1": {"a": 2}}, tag="app/" + second.replace("part", "parts"))
     check("would share it" in tenant.once(), "there is no warning")
-    same(tenant.tables(), {})
+    with pytest.raises(sqlite3.OperationalError, match="no such column"):
+        tenant.query("CREATE TABLE IF NOT EXISTS %s (a)" % name, "SELECT sum(a) FROM " + name)
     tenant.put({first + "/1": None})
     same((tenant.once(), tenant.tables()), ("", {name: [{"a": 2}]}))
 
 
-def test_a_prefix_may_end_inside_a_table_and_tables_may_share_a_tag(sandbox):
+def test_a_prefix_may_end_inside_a_table(sandbox):
     tenant = Tenant(sandbox)
     rows = [{"a": "x", "b": 1}, {"a": "x y", "b": 1}, {"a": 1.5, "b": 1}, {"a": "about", "b": 1}, {"a": "y", "b": 2}]
     tenant.put(dict(zip(("line/x/1", "line/x%20y/1", "line/1.50/1", "line/about/1"), rows)))
@@ -114,10 +116,24 @@ def test_a_prefix_may_end_inside_a_table_and_tables_may_share_a_tag(sandbox):
     tenant.put({"line/y/2": rows[4]})
     same((tenant.once(prefix="app/line/"), tenant.tables()), ("", {"line": rows}))
     same((tenant.once(prefix="app/line/y/"), tenant.tables()), ("", {"line": rows[4:]}))
-    for key, row in ("price/1", {"kind": "price"}), ("order/1", {"id": 1}), ("price/2", {"kind": "price"}):
-        tenant.put({"acme/" + key: row}, tag="app/acme")
-        same(tenant.once(prefix="app/acme/"), "")
-    same(tenant.tables(), {"line": [], "acme": [], "price": [{"kind": "price"}] * 2, "order": [{"id": 1}]})
+
+
+def test_the_values_do_not_decide_the_table_but_patterns_do(sandbox):
+    tenant, rows = Tenant(sandbox), [{"kind": "price"}, {"id": 1}]
+    tenant.put({"price/1": rows[0], "order/1": rows[1]}, tag="app")
+    tenant.once("--tables")
+    tenant.put({"order/1": None})
+    tenant.once()
+    old = tenant.tables()
+    os.unlink(tenant.path)
+    tenant.once("--tables")
+    same(tenant.tables(), old)
+    tenant.once("--table-patterns", "app/price/*", code=2)
+    tenant.once("--tables", "--table-patterns", "app/price/*,*/order/*")
+    tenant.put({"order/1": rows[1]}, tag="app")
+    same((tenant.once(), tenant.tables()), ("", {"app": [], "price": rows[:1], "order": rows[1:]}))
+    tenant.once("--tables")
+    same(tenant.tables(), {"app": [{}, {}], "price": [], "order": []})
 
 
 def test_the_limits_cause_warnings(sandbox):
