@@ -1,5 +1,6 @@
 """The tables of `sync --tables` under migrations, kills, a full disk and a restore."""
 import concurrent.futures
+import copy
 import os
 import random
 import sqlite3
@@ -114,3 +115,32 @@ def test_the_tables_follow_a_restore_of_the_cluster(sandbox):
     check("was restored" in tenant.once(), "the restore is not reported")
     same(tenant.tables(), {"price": [{"id": 1, "eur": 1}], "lost": []})
     same(len(tenant.query("PRAGMA index_list(price)")), 1)
+
+
+@has_long_form
+def test_an_old_file_equals_a_new_one(sandbox):
+    seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
+    sandbox.say("SEED=%d" % seed)
+    old, draw = Tenant(sandbox), random.Random(seed)
+    new = copy.copy(old)
+    new.path = os.path.join(old.parent, "new.db")
+    flags = "--tables", "--table-patterns", "*/b/*/c/*"
+    directories = ["a"] * 4 + ["A", "a/1", "b", "b/1/c", "b/2/c", "b/a", "about"]
+
+    def content(tenant):
+        return {name.lower(): repr(rows) for name, rows in tenant.tables().items() if rows}
+
+    def value():
+        row = {field: draw.choice([None, 1, 2 ** 60 + 1, 0.5, 4.0, "7", True, [1]])
+               for field in draw.choice(["x", "xy", "xy", "xY", ""])}
+        return draw.choice([None, None, b"7", row, row, row])
+    old.put({"a/0": {}})
+    old.start(*flags).wait_current()
+    for _ in range(sandbox.times(15, 500)):
+        for directory in draw.sample(directories, 3):
+            old.put({"%s/%d" % (directory, id): value() for id in range(draw.randint(1, 2))},
+                    tag=draw.choice(["app/" + directory] * 8 + ["app", "other"]))
+        old.wait_current()
+        new.once(*flags)
+        same(content(old), content(new))
+        os.unlink(new.path)
