@@ -93,6 +93,21 @@ static void is_name(sqlite3_context *context, int count, sqlite3_value **values)
     sqlite3_result_int(context, is_usable(text_of(values[0])));
 }
 
+bool table_names_can_match(const char *list, const char *prefix)
+{
+    do {
+        const char *end = list + strcspn(list, ","), *rest = prefix;
+        if (list == end || *list == ' ' || strcspn(list, "{") < (size_t)(end - list))
+            return false;
+        for (; list < end && *rest != '\0' && (*list == '*' || *list == *rest); list++)
+            rest += *list == '*' ? strcspn(rest, "/") : 1;
+        if (*rest != '\0')
+            return false;
+        list = end;
+    } while (*list++ == ',');
+    return true;
+}
+
 enum err table_names_register(struct sqlite_file *database, const char *prefix)
 {
     const int flags = SQLITE_UTF8 | SQLITE_DIRECTONLY;

@@ -15,6 +15,9 @@
 
 enum { TABLE_NAME_BYTES_MAX = 255 };
 
+/* Returns false if one of the patterns is a template, or can match no key that has the prefix. */
+bool table_names_can_match(const char *list, const char *prefix);
+
 /* Adds the functions to the connection. `prefix` is borrowed until the database is closed. */
 MUST_USE enum err table_names_register(struct sqlite_file *database, const char *prefix);
 

@@ -129,6 +129,8 @@ def test_the_values_do_not_decide_the_table_but_patterns_do(sandbox):
     tenant.once("--tables")
     same(tenant.tables(), old)
     tenant.once("--table-patterns", "app/price/*", code=2)
+    for wrong in "price/*", "app/price/*, app/order/*", "app/price/{id}", "app/price/*,", "*":
+        check("begins with the prefix" in tenant.once("--tables", "--table-patterns", wrong, code=2), wrong)
     tenant.once("--tables", "--table-patterns", "app/price/*,*/order/*")
     tenant.put({"order/1": rows[1]}, tag="app")
     same((tenant.once(), tenant.tables()), ("", {"app": [], "price": rows[:1], "order": rows[1:]}))
