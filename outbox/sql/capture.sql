@@ -85,6 +85,7 @@ DECLARE
     columns text[] := TG_ARGV[4];
     primary_key text[] := TG_ARGV[5];
     table_name text := TG_ARGV[6];     -- at the time of publish
+    renamed text;
     old_item jsonb;
     item jsonb;
     old_address text[];
@@ -127,7 +128,13 @@ BEGIN
             RAISE 'the table has another owner, whose casts must not run as %', current_user;
         ELSIF NOT is_trusted THEN
             RAISE 'another role than the owner may have created the trigger % on %', TG_NAME, TG_RELID::regclass;
-        ELSIF TG_OP = 'TRUNCATE' THEN
+        ELSIF TG_NARGS > 7 THEN  -- a hidden column may have the name of a renamed one, which so counts as missing
+            FOREACH renamed IN ARRAY changeagent.renamed_among(columns, pattern, TG_RELID) LOOP
+                columns := array_replace(columns, renamed, 'formerly ' || renamed);
+                named := array_replace(named, renamed, 'formerly ' || renamed);
+            END LOOP;
+        END IF;
+        IF TG_OP = 'TRUNCATE' THEN
             last_id := coalesce(changeagent.read_last_id(), changeagent.read_own_last_id());
             PERFORM changeagent.delete_keys(TG_RELID, key_format, tag_format, named);
             EXIT decide;

@@ -32,7 +32,7 @@ BEGIN
         RAISE '%', t.broken;
     ELSIF (t.fingerprint = expected) IS NOT TRUE THEN
         RAISE object_in_use USING MESSAGE = 'the table was altered, or the database was restarted; try again';
-    ELSIF t.tracking = 'due' THEN  -- a comparison would find the migration's differences, and withdraw the proof
+    ELSIF starts_with(t.fingerprint, 'due ') THEN  -- the migration's differences would withdraw the proof
         RAISE object_in_use USING MESSAGE = 'the table is in use, so its migration is not tracked yet; try again';
     END IF;
     RETURN t;

@@ -113,6 +113,7 @@ DECLARE
     examined record := changeagent.examine(rel);
     earlier changeagent.tables;
     has_list boolean := columns IS NOT NULL;
+    is_tracked boolean;
     named text[];
     summary text;
     for_replicas text;
@@ -127,6 +128,7 @@ BEGIN
         RAISE '% cannot be published: %', rel, examined.obstacle;
     END IF;
     PERFORM changeagent.lock_published();
+    is_tracked := changeagent.is_tracked(pattern);
     SELECT * INTO earlier FROM changeagent.tables AS t WHERE t.pattern = pattern;
     IF FOUND AND NOT EXISTS (SELECT FROM changeagent.published AS p WHERE p.pattern = pattern) THEN
         IF columns IS NULL THEN
@@ -147,10 +149,11 @@ BEGIN
         || concat((SELECT '; the table is also published as ' || string_agg(t.pattern, ' and ')
                    FROM changeagent.tables AS t WHERE t.rel = rel AND t.pattern <> pattern));
     IF (earlier.key, earlier.tag, earlier.columns) = (key, tag, columns) AND earlier.broken IS NULL THEN
-        IF parse_ident(earlier.table_name) = parse_ident(rel::text) THEN
+        IF parse_ident(earlier.table_name) <> parse_ident(rel::text) THEN
+            summary := summary || '; the table has a new name';
+        ELSIF NOT is_tracked OR changeagent.has_tracking_trigger(pattern) THEN
             RETURN summary || '; nothing has changed';
         END IF;
-        summary := summary || '; the table has a new name';
     ELSE
         PERFORM changeagent.check_tag(earlier, rel, key, tag);
         summary := summary || CASE WHEN earlier.pattern IS NULL THEN '; the relay adds the existing rows' ELSE format(
@@ -162,15 +165,17 @@ BEGIN
     PERFORM changeagent.drop_triggers(trigger);
     EXECUTE format('CREATE TRIGGER %1$s AFTER INSERT OR UPDATE OR DELETE ON %2$s FOR EACH ROW EXECUTE FUNCTION %3$s;'
                    'CREATE TRIGGER %1$s_truncate BEFORE TRUNCATE ON %2$s EXECUTE FUNCTION %3$s', trigger, rel,
-                   format('changeagent.capture(%L, %L, %L, %L, %L, %L, %L)', pattern, changeagent.format_of(key, named),
-                          changeagent.format_of(tag, named), named, columns, examined.primary_key, rel))
+                   format('changeagent.capture(%L, %L, %L, %L, %L, %L, %L%s)', pattern, changeagent.format_of(key, named),
+                          changeagent.format_of(tag, named), named, columns, examined.primary_key, rel,
+                          CASE WHEN is_tracked THEN ', tracked' END))
         || concat(';', for_replicas);
     -- The proof that the table was equal holds only if the triggers have seen every write since.
     INSERT INTO changeagent.published AS p VALUES (pattern, trigger, rel, key, tag, examined.primary_key, columns)
     ON CONFLICT ON CONSTRAINT published_pkey DO UPDATE SET table_name = excluded.table_name, key = key, tag = tag,
-        primary_key = excluded.primary_key, columns = columns, asked_for = NULL,
+        primary_key = excluded.primary_key, columns = columns,
         compared_at = NULL, differences = NULL, compared_fingerprint = NULL, compared_history = NULL,
         equal_in = CASE WHEN earlier.repairs_itself AND earlier.columns IS NOT NULL THEN p.equal_in END;
+    UPDATE changeagent.tracked AS t SET asked_for = NULL WHERE t.pattern = pattern;
     PERFORM changeagent.fix_currency() WHERE 'money'::regtype = ANY (changeagent.types_of(rel, columns));
     FOR problem IN SELECT broken FROM changeagent.tables AS t WHERE t.pattern = pattern AND broken IS NOT NULL LOOP
         RAISE WARNING '% is not published yet: %', rel, problem;
@@ -233,8 +238,9 @@ BEGIN
     END IF;
     PERFORM changeagent.drop_triggers(changeagent.trigger_name(pattern)) FROM unnest(patterns) AS pattern;
     UPDATE changeagent.published SET columns = NULL, compared_at = NULL, differences = NULL,
-        asked_at = NULL, may_delete = NULL, outcome = NULL, new_columns = NULL
+        asked_at = NULL, may_delete = NULL, outcome = NULL
     WHERE pattern = ANY (patterns) AND columns IS NOT NULL;
+    UPDATE changeagent.tracked SET new_columns = NULL WHERE pattern = ANY (patterns);
     RETURN format('the keys of %s stay in the log until changeagent-outbox --repair deletes them',
                   array_to_string(patterns, ' and '));
 END $$;

@@ -17,7 +17,8 @@ BEGIN
     END IF;
     EXECUTE format('GRANT USAGE, CREATE ON SCHEMA changeagent TO %1$s; GRANT USAGE ON SEQUENCE %2$s TO %1$s;'
                    'GRANT SELECT, INSERT ON changeagent.outbox TO %1$s; GRANT SELECT ON changeagent.tables TO %1$s;'
-                   'GRANT SELECT, INSERT, UPDATE, DELETE ON changeagent.published, changeagent.skipped TO %1$s',
+                   'GRANT SELECT, INSERT, UPDATE, DELETE ON changeagent.published, changeagent.skipped TO %1$s;'
+                   'GRANT SELECT, INSERT, UPDATE ON changeagent.tracked TO %1$s',
                    owner, pg_get_serial_sequence('changeagent.outbox', 'id'));
     FOREACH name IN ARRAY changeagent.owner_functions() LOOP
         EXECUTE format('ALTER FUNCTION changeagent.%I OWNER TO %s', name, owner);
@@ -78,6 +79,13 @@ BEGIN
     IF (SELECT relowner <> installer FROM pg_class WHERE oid = 'changeagent.last_value'::regclass) THEN
         EXECUTE format('ALTER SEQUENCE changeagent.last_value OWNER TO %s', installer);  -- see the locks in outbox.sql
     END IF;
+    IF (SELECT relowner <> installer FROM pg_class WHERE oid = 'changeagent.tracked'::regclass) THEN
+        EXECUTE format('ALTER TABLE changeagent.tracked OWNER TO %s', installer);
+    END IF;
+    FOR f IN SELECT proowner::regrole AS owner FROM pg_proc  -- after the set_owner of an earlier release
+            WHERE oid = 'changeagent.capture'::regproc AND proowner <> installer LOOP
+        EXECUTE format('GRANT SELECT, INSERT, UPDATE ON changeagent.tracked TO %s', f.owner);
+    END LOOP;
     EXECUTE format('ALTER VIEW changeagent.triggers OWNER TO %1$s; ALTER VIEW changeagent.unlisted OWNER TO %1$s',
                    installer);
     SET LOCAL jit = off;

@@ -77,23 +77,26 @@ END $$;
 --
 -- `tracking` is 'due' while track_migration has work, and 'waiting' while that needs an equal comparison first.
 -- The relay of an earlier release sees a request in both cases, and so calls begin_comparison.
+--
+-- The view must gain no column, or the --schema of 1.4.0 could not replace it. So while tracking is due, the
+-- fingerprint says that, and `repair` has the other states.
 CREATE OR REPLACE VIEW changeagent.tables AS
 WITH subscribed AS (  -- early versions of PostgreSQL 13 let only a superuser read pg_subscription.oid
     SELECT srrelid FROM pg_subscription_rel, pg_stat_subscription AS named, pg_subscription AS s
     WHERE subid = srsubid AND s.subname = named.subname AND subenabled)
 SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfills,
     CASE WHEN columns IS NULL OR stopped IS NOT NULL THEN stopped
-         WHEN tracking = 'due' AND (wanted).columns <> columns THEN NULL
-         WHEN present < cardinality(columns) OR NOT columns <@ (wanted).columns
+         WHEN tracking = 'due' AND wanted_columns <> columns THEN NULL
+         WHEN present < cardinality(columns) OR NOT columns <@ wanted_columns
              THEN 'a published column was renamed or dropped; call changeagent.publish with the new columns'
          WHEN NOT examined.primary_key <@ p.primary_key
              THEN 'its primary key has changed; call changeagent.publish again' END AS broken,
     skipped, skipped OR compared_fingerprint IS DISTINCT FROM fingerprint AS due,
-    compared_at, differences, compared_history, server, fingerprint,
+    compared_at, differences, compared_history, server,
+    CASE WHEN tracking = 'due' THEN 'due ' || fingerprint ELSE fingerprint END AS fingerprint,
     CASE WHEN tracking = 'due' OR asked_at IS NOT NULL AND outcome IS NULL THEN 'waiting'
          WHEN tracking <> 'current' THEN tracking WHEN asked_at IS NOT NULL THEN outcome END AS repair,
-    asked_at, may_delete, repairs_itself, equal_history,
-    tracking, new_columns, coalesce((wanted).hidden, hidden) AS hidden
+    asked_at, may_delete, repairs_itself, equal_history
 FROM (TABLE changeagent.published UNION ALL SELECT (definition).* FROM changeagent.unlisted) AS p
 LEFT JOIN (SELECT trigger, (min(rel) FILTER (WHERE is_root))::regclass AS rel,
                bool_and(tgenabled IN ('A', 'O')) AS is_enabled, count(*) FILTER (WHERE is_root),
@@ -113,20 +116,21 @@ concat_ws('.', (1000000 * extract(epoch FROM pg_postmaster_start_time()))::bigin
           pg_relation_filenode(to_regclass('changeagent.outbox'))) AS server,
 -- The rest is nested, because more items in the outer FROM would multiply the time for planning.
 LATERAL (SELECT *,
-    CASE WHEN new_columns IS NULL OR columns IS NULL THEN NULL
-         WHEN stopped IS NOT NULL THEN 'refused: ' || stopped
-         WHEN (wanted).pattern IS NULL THEN 'current'
-         WHEN failed_fingerprint = fingerprint THEN format('failed: %s; call changeagent.publish and repair', failure)
+    CASE WHEN (noted).pattern IS NULL OR columns IS NULL THEN NULL
+         WHEN stopped IS NOT NULL THEN 'refused: untracked migration: ' || stopped
+         WHEN wanted_columns IS NULL THEN 'current'
+         WHEN (noted).failed_fingerprint = 'due ' || fingerprint
+             THEN format('failed: untracked migration: %s; call changeagent.publish and repair', (noted).failure)
          WHEN (wanted).numbered_in <> identity
-             THEN 'refused: a column may have been renamed before the relay has seen it in this run of the database; '
-                  'call changeagent.publish with the new columns'
-         WHEN (wanted).asked_for IS NOT DISTINCT FROM p.asked_for OR repairs_itself
-             OR backfills AND numbered_in = identity THEN 'due'
-         WHEN columns <@ (wanted).columns AND compared_fingerprint IS DISTINCT FROM fingerprint THEN 'waiting'
-         ELSE 'refused: the table is not known to have been equal to the log, which may have the last copy of a row; '
-              'if this is the right database, run changeagent-outbox --repair' END AS tracking
+             THEN 'refused: untracked migration: a column may have been renamed before the relay has seen it in '
+                  'this run of the database; call changeagent.publish with the new columns'
+         WHEN (wanted).asked_for IS NOT DISTINCT FROM (noted).asked_for OR repairs_itself
+             OR backfills AND (noted).numbered_in = identity THEN 'due'
+         WHEN columns <@ wanted_columns AND compared_fingerprint IS DISTINCT FROM fingerprint THEN 'waiting'
+         ELSE 'refused: untracked migration: the table is not known to have been equal to the log, which may have the '
+              'last copy of a row; if this is the right database, run changeagent-outbox --repair' END AS tracking
     FROM (SELECT *, to_hex(hashtextextended(concat_ws(' ', server, files, versions, examined.primary_key,
-        extract(epoch FROM asked_at), (wanted).columns, (wanted).numbered, (wanted).asked_for,
+        extract(epoch FROM asked_at), wanted_columns, (wanted).numbered, (wanted).asked_for,
         CASE WHEN has_own_types THEN changeagent.labels_of(rel, columns) END,
         (SELECT xmin FROM pg_class WHERE oid = to_regclass('changeagent.outbox'))), 0)) AS fingerprint
     FROM (SELECT identity,
@@ -148,6 +152,6 @@ LATERAL (SELECT *,
         END AS stopped,
         CASE WHEN columns IS NULL THEN split_part(equal_in, '/', 1) = server
              ELSE equal_in = identity AND count = 2 AND is_enabled AND is_logged END IS TRUE AS repairs_itself,
-        CASE WHEN new_columns IS NOT NULL THEN changeagent.migrated(p::changeagent.published, rel, identity)
-        END AS wanted
-    FROM concat(server, '/', rel::oid) AS identity OFFSET 0) AS facts OFFSET 0) AS hashed OFFSET 0) AS state;
+        (SELECT t FROM changeagent.tracked AS t WHERE t.pattern = p.pattern AND new_columns IS NOT NULL) AS noted
+    FROM concat(server, '/', rel::oid) AS identity OFFSET 0) AS facts,
+    changeagent.migrated(noted, key, tag, columns, rel, identity) OFFSET 0) AS hashed OFFSET 0) AS state;

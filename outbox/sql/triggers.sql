@@ -34,23 +34,6 @@ BEGIN  -- see the locks in outbox.sql
     END IF;
 END $$;
 
--- What tracking.sql knows of the table's columns. `new_columns` is null unless they are tracked.
-DO $$
-BEGIN
-    IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'changeagent.published'::regclass
-                   AND attname = 'new_columns') THEN
-        ALTER TABLE changeagent.published
-            ADD new_columns boolean,
-            ADD hidden text[],     -- the names that are never published, also those of dropped columns
-            ADD dropped text[],    -- the published names that no column has at present
-            ADD numbered text[],   -- see numbered_columns
-            ADD numbered_in text,  -- where those numbers hold; like equal_in
-            ADD asked_for text,    -- versions_of at the last request for a repair; null if another is needed
-            ADD failure text,      -- why tracking has failed for the table with this fingerprint
-            ADD failed_fingerprint text;
-    END IF;
-END $$;
-
 CREATE OR REPLACE FUNCTION changeagent.trigger_name(pattern text) RETURNS name LANGUAGE sql STABLE AS $$
     SELECT ('changeagent_' || left(encode(sha256(convert_to(pattern, 'UTF8')), 'hex'), 12))::name
 $$;

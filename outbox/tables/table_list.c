@@ -25,7 +25,8 @@ enum {
     REPAIRS_ITSELF,
     MAY_DELETE,
     EQUAL_HISTORY,
-    TRACKING
+    AWAITS_TRACKING,
+    IS_UNTRACKED
 };
 static const char read_tables[] =
     "SELECT pattern, key, fingerprint, "
@@ -35,7 +36,8 @@ static const char read_tables[] =
     "CASE WHEN substr(compared_history, 18) = server THEN left(compared_history, 16) END, "
     /* The schema of an earlier release lacks these columns. */
     "whole ->> 'repair' = 'waiting', whole ->> 'repairs_itself', whole ->> 'may_delete', "
-    "whole ->> 'equal_history', whole ->> 'tracking' "
+    "whole ->> 'equal_history', starts_with(fingerprint, 'due '), "
+    "whole ->> 'repair' ~ '^(refused|failed): untracked migration:' "
     "FROM changeagent.tables AS t, to_jsonb(t) AS whole ORDER BY columns IS NULL, pattern";
 /* The relay has no grant for changeagent.track_migration, which this function calls. */
 static const char track_migration[] = "SELECT changeagent.begin_comparison($1)";
@@ -67,8 +69,8 @@ static enum err read_view(struct table_list *list, struct table_io *io)
             .backfills = table_io_flag(io, row, BACKFILLS),
             .has_skipped = table_io_flag(io, row, SKIPPED),
             .is_due = table_io_flag(io, row, DUE),
-            .awaits_tracking = strcmp(table_io_text(io, row, TRACKING), "due") == 0,
-            .tracking = table_io_text(io, row, TRACKING),
+            .awaits_tracking = table_io_flag(io, row, AWAITS_TRACKING),
+            .has_untracked_migration = table_io_flag(io, row, IS_UNTRACKED),
             .stored_differences = table_io_number(io, row, COUNT),
             .compared_age_s = table_io_number(io, row, AGE),
             .compared_history = strtoull(table_io_text(io, row, HISTORY), NULL, 16),

@@ -11,10 +11,9 @@ enum { TABLE_PATTERN_MAX = 256 };
 struct published_table {
     uint32_t number; /* its position in the list */
     const char *pattern, *key_template, *fingerprint;
-    const char *name;     /* the one at publish if the table is unpublished or dropped */
-    const char *broken;   /* why, with the remedy; or empty */
-    const char *tracking; /* empty unless the columns are tracked */
-    bool is_unpublished, backfills, has_skipped, is_due;
+    const char *name;   /* the one at publish if the table is unpublished or dropped */
+    const char *broken; /* why, with the remedy; or empty */
+    bool is_unpublished, backfills, has_skipped, is_due, has_untracked_migration;
     bool awaits_tracking; /* it cannot be compared until a migration is tracked */
     /* The stored verdict. Its history is 0 if there is none, or the database has restarted. */
     uint64_t stored_differences, compared_age_s, compared_history;

@@ -32,7 +32,7 @@ static bool describe(const struct published_table *table, char *text, size_t siz
                  table->stored_differences == 1 ? "" : "s");
     else if (table->awaits_tracking)
         snprintf(text, size, "is in use, so its migration waits");
-    else if (strchr(table->tracking, ':') != NULL) /* a refusal or failure has a reason */
+    else if (table->has_untracked_migration)
         snprintf(text, size, "has an untracked migration");
     else if (table->has_skipped)
         snprintf(text, size, "has skipped writes");

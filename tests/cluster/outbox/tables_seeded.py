@@ -23,6 +23,7 @@ ROWS = 900
 PUBLISH = {"price": "SELECT changeagent.publish('price', 'shop/{id}', '{n%s}', '{tenant}/prices');",
            "item": "SELECT changeagent.publish('item', 'shop/{tenant}/item/{id}', '{n%s}');"}
 TRACK = "SELECT changeagent.track_columns('price'), changeagent.track_columns('item');"
+FINGERPRINTS = "SELECT fingerprint FROM changeagent.tables"
 TENANTS = "acme", "a/b", ".é %", ""
 ZONES = "UTC", "Asia/Tokyo", "America/St_Johns"
 LEVELS = "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
@@ -244,8 +245,7 @@ def test_tracked_migrations_fail_no_write_and_lose_none(sandbox):
                         shop.own("ALTER TABLE %s " % table + action.format(
                             old=name + str(number), new=name + str(number + 1), value="'%s'" % name.upper()))
                         if name == "secret" and "ADD" in action:  # unseen, it would be a new column after the rename
-                            wait_for("a look", lambda: "due" not in shop.sql("SELECT tracking FROM changeagent.tables"),
-                                     every=0.1)
+                            wait_for("a look", lambda: "due" not in shop.sql(FINGERPRINTS), every=0.1)
                 victim = draw.choice(relays)
                 victim.kill()
                 victim.start()

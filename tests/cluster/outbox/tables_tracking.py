@@ -16,7 +16,12 @@ PARTITIONED = (PRICE % 20).replace(");", ") PARTITION BY RANGE (id); CREATE TABL
 
 
 def view(shop, columns):
-    return shop.sql("SELECT %s FROM changeagent.tables ORDER BY pattern" % columns)
+    """`tracking` is null, current, waiting, or why a migration is not tracked."""
+    return shop.sql("""SELECT %s FROM (SELECT listed.*, new_columns, hidden, CASE
+        WHEN new_columns IS NULL THEN NULL WHEN wanted_columns IS NULL THEN 'current'
+        ELSE replace(repair, 'untracked migration: ', '') END AS tracking
+        FROM changeagent.tables AS listed LEFT JOIN changeagent.tracked AS t USING (pattern),
+        changeagent.migrated(t, key, tag, columns, rel, server || '/' || rel::oid)) AS t ORDER BY pattern""" % columns)
 
 
 def deploy_query(shop):
@@ -114,7 +119,7 @@ def test_which_columns_are_published(shop):
             alter(shop, *migration.split("; "))
         found = view(shop, "tracking, broken, array_to_string(changeagent.without(columns, '{id,tenant}'), ',')")
         check(found == "current||" + wanted, (call, migrations, found))
-        shop.own("DROP TABLE price; DELETE FROM changeagent.published")
+        shop.own("DROP TABLE price; TRUNCATE changeagent.published, changeagent.tracked")
 
 
 def test_the_owner_decides_which_new_column_is_hidden(shop):
@@ -213,3 +218,23 @@ def test_the_numbers_of_columns_are_not_trusted_after_a_dump(sandbox, shop, trac
     migrate(shop, node, "", "id, tenant, paid")
     migrate(shop, node, "ALTER TABLE price RENAME cost TO x; ALTER TABLE price RENAME paid TO y", "id, tenant, y")
     check_harmless(node)
+
+
+@pytest.mark.parametrize("table", [PRICE % 20, PARTITIONED], ids=["plain", "partitioned"])
+def test_a_write_does_not_publish_the_column_that_has_taken_a_renamed_ones_name(sandbox, shop, table):
+    shop.own(table + SECRET + PUBLISH + TRACK + "ALTER TABLE price ADD long text DEFAULT repeat('a', 1990)")
+    writes = ("UPDATE price SET id = -id; INSERT INTO price VALUES (0, 't', 1, 'SECRET', ''); "
+              "DELETE FROM price WHERE id = -1; TRUNCATE price;")
+    published = "SELECT count(*) FROM changeagent.outbox AS o WHERE strpos(o::text, 'SECRET') > 0;"
+    for name in "eur", "tenant":
+        rename = "ALTER TABLE price RENAME %s TO x;" % name
+        for taking in "RENAME cost TO %s; ALTER TABLE price RENAME x TO cost;", "ADD %s text DEFAULT 'SECRET';":
+            migration = rename + "ALTER TABLE price " + taking % name
+            check(shop.own("BEGIN;" + migration + writes + published + "ROLLBACK") == "0", migration)
+    old = Session(sandbox, shop.place() + " user=owner")
+    old.sql("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT")
+    shop.own(RENAME + "ALTER TABLE price RENAME cost TO eur")
+    check(old.sql(writes + published + "ROLLBACK") == "0", "a transaction with an old snapshot has published it")
+    shop.control("pg_ctl", "stop", "-m", "fast")
+    shop.start()
+    check(shop.own(writes + published) == "0", "it is published after a restart")

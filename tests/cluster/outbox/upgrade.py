@@ -1,5 +1,6 @@
 """What the relay of an earlier release has stored in PostgreSQL and in the cluster is taken over by this release."""
 import os
+import re
 import unittest.mock
 
 import pytest
@@ -155,7 +156,7 @@ def test_the_grants_and_dumps_of_an_earlier_schema_can_be_applied(sandbox: Sandb
         upgrade_schema(shop)
         shop.sql("GRANT EXECUTE ON FUNCTION changeagent.tags_are_valid(text[]) TO PUBLIC")
         check(shop.sql("""SELECT changeagent.tags_are_valid('{a}'), changeagent.tags_are_valid('{""}')""") == "t|f", "")
-        shop.sql("DROP SCHEMA changeagent CASCADE")  # it has objects that such a dump does not drop
+        shop.sql("DROP SCHEMA changeagent CASCADE")  # with -1, one function that the dump lacks undoes the restore
         execute(PROGRAMS + "pg_restore", "--clean", "--if-exists", "-1", "-d", shop.place(), saved, code=0)
         upgrade_schema(shop)
         check(shop.sql("SELECT key FROM changeagent.outbox") == "waiting", shop.sql(STORED))
@@ -202,8 +203,10 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, release, 
         catalog = "SELECT xmin, proconfig FROM pg_proc WHERE pronamespace = 'changeagent'::regnamespace ORDER BY oid"
         before = shop.sql(catalog)
         done = execute(PROGRAMS + "psql", "-X", shop.place(), input=schema_of(earlier))
-        check("cannot drop columns from view" in done.stderr and shop.sql(catalog) == before, done.stderr[:500])
-        check(app.sql(insert + "SELECT lastval()") == "102", "the failed script has harmed the trigger")
+        if release == VERSION_1_3:
+            check("cannot drop columns from view" in done.stderr and shop.sql(catalog) == before, done.stderr[:500])
+        else:
+            check(done.stderr == "" and app.sql(insert + "SELECT lastval()") == "102", done.stderr[:500])
         relay.kill()
         shop.sql("SET ROLE %s;" % installer + schema_of(RELAY))
         start_relay(RELAY, "last")
@@ -244,3 +247,48 @@ def test_an_earlier_relay_tracks_columns_with_its_old_grants(sandbox, release):
         shop.own(schema_of(RELAY) + "SELECT changeagent.track_columns('price'); ALTER TABLE price RENAME eur TO amount")
         check(shop.answer() == "", shop.answer())
         check_prices(shop, node, columns="id, tenant, amount")
+
+
+@each_release(VERSION_1_4)
+def test_an_earlier_schema_ends_the_tracking_of_what_it_publishes(sandbox, release):
+    track = "SELECT changeagent.track_columns('price', new_columns => true);"
+    with Shop() as shop:
+        shop.own(TABLE % 1 + PUBLISH + track + schema_of(relay_of(release)))
+        shop.own(schema_of(RELAY) + "ALTER TABLE price ADD a int")
+        check(shop.sql("SELECT repair FROM changeagent.tables") == "waiting", "the tracking has ended")
+        shop.own(schema_of(relay_of(release)) + PUBLISH.replace("eur", "") + schema_of(RELAY))
+        check(shop.sql("SELECT repair FROM changeagent.tables") == "", "the omitted column is to be published")
+
+
+@each_release(VERSION_1_4)
+def test_an_earlier_dump_replaces_every_object_that_it_has(sandbox, release):
+    """pg_restore cannot drop a schema that has one function more than the dump, and so need not create it."""
+    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/shop.dump"
+    with Shop(schema=relay_of(release)) as shop:
+        shop.own(TABLE % 5 + PUBLISH)
+        execute(PROGRAMS + "pg_dump", "-Fc", "-f", saved, shop.place(), code=0)
+        shop.own(schema_of(RELAY) + "SELECT changeagent.track_columns('price'); DELETE FROM price")
+        said = execute(PROGRAMS + "pg_restore", "--clean", "--if-exists", "-d", shop.place(), saved).stderr
+        failed = re.findall("Command was: (.*)", said)
+        check(failed == ["DROP SCHEMA IF EXISTS changeagent;", "CREATE SCHEMA changeagent;"], said)
+        shop.relay(sandbox, [node])
+        shop.wait_backfilled()
+        shop.own("UPDATE price SET eur = 0")
+        check_prices(shop, node)
+        shop.own(schema_of(RELAY) + "ALTER TABLE price RENAME eur TO amount")
+        check("renamed or dropped" in shop.answer(), "a table of the dump is tracked")
+
+
+@each_release(VERSION_1_4)
+def test_a_subscriber_of_all_tables_can_keep_the_earlier_schema(sandbox, release):
+    node, earlier = wait_level(one_node(sandbox)), relay_of(release)
+    with Shop("wal_level=logical", schema=earlier) as shop, Shop(schema=earlier) as copy:
+        for database in shop, copy:
+            database.own(TABLE % 0)
+        shop.sql("CREATE PUBLICATION everything FOR ALL TABLES")
+        copy.sql("CREATE SUBSCRIPTION s CONNECTION '%s' PUBLICATION everything WITH (copy_data = false)" % shop.place())
+        shop.own(schema_of(RELAY) + PUBLISH + "SELECT changeagent.repair('price')")
+        shop.relay(sandbox, [node])
+        check(shop.answer() == "", shop.answer())
+        shop.own("SELECT changeagent.unpublish('price'); INSERT INTO price VALUES (1)")
+        wait_for("the subscriber", lambda: copy.sql("SELECT id FROM price") == "1", every=0.1)
