@@ -131,7 +131,8 @@ outbox:
   # A Secret with the password of that user, and its key in the Secret.
   passwordSecret: ""
   passwordKey: password
-  # A ConfigMap whose key ca.crt has the CA of the database. It makes sslmode=verify-full the default.
+  # A Secret or a ConfigMap whose key ca.crt has the CA of the database. Either makes sslmode=verify-full the default.
+  caSecret: ""
   caConfigMap: ""
   resources:
     requests: {cpu: 100m, memory: 128Mi}

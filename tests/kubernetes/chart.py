@@ -39,7 +39,7 @@ VARIANTS = [
      "forceRevision": 2,
      "gateway": {"enabled": True, "plain": True, "serviceMonitor": {"enabled": True}},
      "checkpointer": {"enabled": True, "store": "http://files/cp"},
-     "outbox": {"enabled": True, "postgres": "postgresql://relay@db:5432/shop?application_name=a@b"},
+     "outbox": {"enabled": True, "postgres": "postgresql://relay@db:5432/shop?application_name=a@b", "caSecret": "4"},
      "backup": {"enabled": True, "storage": {"existingClaim": "own"}}},
     {"discovery": "kubernetes", "rbac": {"create": False}, "replicas": 1, "restore": {"claim": "own", "backup": "x"},
      "checkpointer": {"enabled": True, "store": "https://s3.example.com/cp", "s3": {"region": "eu-north-1"},
@@ -55,6 +55,7 @@ MISTAKES = [
     ({"gateway": {"enabled": True, "plain": True, "extraArgs": ["--prefix=/ca"]}}, "gateway.prefix"),
     ({"restore": {"claim": "own", "backup": "x"}}, "replicas=1"),
     ({"outbox": {"enabled": True}}, "outbox.postgres"),
+    ({"outbox": {"enabled": True, "postgres": "shop", "caSecret": "a", "caConfigMap": "b"}}, "only one of"),
     *(({"outbox": {"enabled": True, "postgres": "shop", **values}}, "outbox.passwordSecret") for values in (
         {"postgres": "host=db password = SECRET"}, {"postgres": "postgresql://relay:SECRET@db/shop"},
         {"postgres": "postgresql://db/shop?password=SECRET"}, {"extraArgs": ["--postgres", "password=SECRET"]})),

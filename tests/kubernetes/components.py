@@ -173,7 +173,8 @@ def serve_as_db(release, shop):
         print("hostssl shop all 10.0.0.0/8 scram-sha-256", file=rules)
     shop.sql("""SET password_encryption = 'scram-sha-256'; ALTER ROLE "changeagent-outbox" PASSWORD $x$%s$x$;
                 ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf()""" % PASSWORD)
-    release.kubectl("create", "configmap", "db-ca", "--from-file=ca.crt=%s" % certificate)
+    release.kubectl("create", "secret", "generic", "db-ca", "--from-file=ca.crt=%s" % certificate,
+                    "--from-file=ca.key=%s" % key)
     ports = [{"name": "postgres", "port": 5432}]
     release.kubectl("create", "-f", "-", stdin=yaml.safe_dump_all([
         {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db"}, "spec": {"ports": ports}},
@@ -219,8 +220,11 @@ def test_the_relay_delivers_the_rows_of_a_database(release):
         release.kubectl("rollout", "status", "deployment/changeagent-outbox", "--timeout=%ds" % PATIENCE_S)
         wait_for("the certificate to be rejected", lambda: "certificate verify failed" in logs(), every=1,
                  seconds=PATIENCE_S)
-        upgrade("outbox.caConfigMap=db-ca,outbox.replicas=2")
+        upgrade("outbox.caConfigMap=,outbox.caSecret=db-ca,outbox.replicas=2")
         wait_for("one of two relays to wait", lambda: "relay_waits" in logs(), every=1, seconds=PATIENCE_S)
+        for name in release.pods("changeagent-outbox"):
+            [volume] = [volume for volume in release.get("pods/" + name)["spec"]["volumes"] if volume["name"] == "ca"]
+            check([item["key"] for item in volume["secret"]["items"]] == ["ca.crt"], "the pod has the key of the CA")
 
         # A repair keeps its differences in a temporary file.
         wait_for("a comparison", lambda: shop.sql("SELECT repairs_itself FROM changeagent.tables") == "t", every=1,

@@ -7,6 +7,9 @@
 {{- if regexMatch `password\s*=|://[^/@]*:[^/@]+@` (print $postgres " " (join " " $outbox.extraArgs)) -}}
 {{- fail "outbox.postgres or outbox.extraArgs contains a password, which the pod's arguments would show; put it into a Secret, and set outbox.passwordSecret" -}}
 {{- end -}}
+{{- if and $outbox.caConfigMap $outbox.caSecret -}}
+{{- fail "set only one of outbox.caConfigMap and outbox.caSecret" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -39,14 +42,14 @@ spec:
               valueFrom:
                 secretKeyRef: {name: {{ quote . }}, key: {{ $outbox.passwordKey | default "password" | quote }}}
             {{- end }}
-            {{- if $outbox.caConfigMap }}
+            {{- if or $outbox.caConfigMap $outbox.caSecret }}
             - {name: PGSSLROOTCERT, value: /etc/postgres/ca.crt}
             - {name: PGSSLMODE, value: verify-full}
             {{- end }}
           volumeMounts:
             - {name: tmp, mountPath: /var/tmp}
             - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
-            {{- if $outbox.caConfigMap }}
+            {{- if or $outbox.caConfigMap $outbox.caSecret }}
             - {name: ca, mountPath: /etc/postgres, readOnly: true}
             {{- end }}
       volumes:
@@ -56,5 +59,9 @@ spec:
         {{- with $outbox.caConfigMap }}
         - name: ca
           configMap: {name: {{ quote . }}}
+        {{- end }}
+        {{- with $outbox.caSecret }}
+        - name: ca # the Secret may also have the private key of the CA
+          secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
 {{- end }}
