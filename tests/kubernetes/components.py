@@ -204,7 +204,7 @@ def test_the_relay_delivers_the_rows_of_a_database(release):
         shop.own(PRICE % 2 + PUBLISH)
         serve_as_db(release, shop)
         release.wait_healthy()
-        (release.dir / "password").write_text(PASSWORD)
+        (release.dir / "password").write_text(PASSWORD + "\n")
         release.shell(from_the_manual("The relay"))
         wait_price(1, 1)
         shop.own("INSERT INTO price VALUES (3, 't1', 30)")
