@@ -233,6 +233,16 @@ def test_the_relay_delivers_the_rows_of_a_database(release):
                  "SELECT changeagent.repair('price'); COMMIT")
         wait_price(3, 60)
         check(shop.answer(PATIENCE_S) == "", "the repair has failed")
+
+        node = next(iter(release.pods("changeagent-outbox").values())).node
+        try:
+            release.kubectl("drain", node, "--delete-emptydir-data", "--pod-selector=app=changeagent-outbox")
+        finally:
+            release.kubectl("uncordon", node)
+        release.wait_ready("changeagent-outbox", 2)
+        shop.sql("SET session_replication_role = replica; UPDATE price SET eur = 61 WHERE id = 3")
+        release.shell(from_the_manual("Repair tables"))
+        wait_price(3, 61)
         check("outbox.shop" in release.execute(0, "consumer", "list"), "the cluster does not watch the relay")
 
         shop.own("INSERT INTO changeagent.outbox (key, tags, data) VALUES ('site/index.html', '{site}', 'forged')")
