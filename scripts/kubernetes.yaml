@@ -163,4 +163,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: 696fb10772301a53
+# checksum: e4ed7004798785d8
