@@ -89,6 +89,7 @@ SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfi
          WHEN tracking = 'due' AND wanted_columns <> columns THEN NULL
          WHEN present < cardinality(columns) OR NOT columns <@ wanted_columns
              THEN 'a published column was renamed or dropped; call changeagent.publish with the new columns'
+         WHEN (wanted).numbered_in <> identity THEN tracking  -- a repair could publish a hidden column
          WHEN NOT examined.primary_key <@ p.primary_key
              THEN 'its primary key has changed; call changeagent.publish again' END AS broken,
     skipped, skipped OR compared_fingerprint IS DISTINCT FROM fingerprint AS due,
@@ -120,7 +121,8 @@ LATERAL (SELECT *,
          WHEN stopped IS NOT NULL THEN 'refused: untracked migration: ' || stopped
          WHEN wanted_columns IS NULL THEN 'current'
          WHEN (noted).failed_fingerprint = 'due ' || fingerprint
-             THEN format('failed: untracked migration: %s; call changeagent.publish and repair', (noted).failure)
+             THEN format('failed: untracked migration: %s; call changeagent.publish with the new columns, and repair',
+                         (noted).failure)
          WHEN (wanted).numbered_in <> identity
              THEN 'refused: untracked migration: a column may have been renamed before the relay has seen it in '
                   'this run of the database; call changeagent.publish with the new columns'

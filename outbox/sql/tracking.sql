@@ -114,8 +114,10 @@ BEGIN
     wanted.hidden := changeagent.without(p.hidden || names, wanted_columns);
     wanted.dropped := changeagent.without(kept, names);
     wanted.numbered := names;
-    -- A restore keeps the order of the columns. If the known names come first, the others are those of new columns.
-    IF p.numbered_in = identity OR changeagent.without(names, known) = '{}'
+    -- A restore keeps the order of the columns, and a swap of names does not. If the known names come first, the
+    -- others are those of new columns.
+    IF p.numbered_in = identity
+            OR array_remove(names, NULL) = ARRAY(SELECT name FROM unnest(known) AS name WHERE name = ANY (names))
             OR (array_remove(names, NULL))[:cardinality(known)] = known THEN
         wanted.numbered_in := identity;
     END IF;
@@ -227,6 +229,11 @@ BEGIN
         RAISE 'the table must not be null' USING HINT = 'The view changeagent.tables lists the tables.';
     END IF;
     PERFORM changeagent.lock_published();
+    IF EXISTS (SELECT FROM changeagent.tables AS t
+               WHERE t.rel = $1 AND changeagent.renamed_among(columns, pattern, $1) && changeagent.columns_of($1)) THEN
+        RAISE 'a column of % has taken the name of a renamed one, and would be published', rel
+            USING HINT = 'Call changeagent.publish with the new columns first.';
+    END IF;
     UPDATE changeagent.tracked SET new_columns = NULL
     WHERE new_columns IS NOT NULL AND pattern IN (SELECT pattern FROM changeagent.tables AS t WHERE t.rel = $1);
     RETURN format('the columns of %s are %s tracked', rel, CASE WHEN FOUND THEN 'no longer' ELSE 'not' END);

@@ -197,6 +197,7 @@ def test_a_column_that_has_taken_a_renamed_ones_name_is_not_repaired_by_hand(sho
     check("renamed or dropped" in shop.run([node], "--repair", code=CANNOT_TELL), "the table is not broken")
     check(view(shop, "tracking").startswith("refused: the table is not known"), view(shop, "*"))
     shop.own(PUBLISH.replace("eur", "amount"))
+    check("--repair" in shop.answer(), shop.answer())
     shop.run([node], "--repair")
     migrate(shop, node, "", "id, tenant, amount")
     check_harmless(node)
@@ -238,3 +239,21 @@ def test_a_write_does_not_publish_the_column_that_has_taken_a_renamed_ones_name(
     shop.control("pg_ctl", "stop", "-m", "fast")
     shop.start()
     check(shop.own(writes + published) == "0", "it is published after a restart")
+
+
+@pytest.mark.parametrize("last", ["cost", "amount"])
+def test_a_name_that_is_taken_between_a_restart_and_the_next_look_needs_the_owner(shop, tracked, last):
+    node, relay = tracked
+    relay.kill()
+    shop.control("pg_ctl", "stop", "-m", "fast")
+    shop.start()
+    alter(shop, "RENAME eur TO x", "RENAME cost TO eur", "RENAME x TO " + last)
+    shop.own("UPDATE price SET id = id; INSERT INTO price VALUES (0, 't0', 1, 'SECRET')")
+    relay.start()
+    check("with the new columns" in shop.run([node], "--repair", code=CANNOT_TELL), "the table is not broken")
+    check("with the new columns" in shop.try_sql("SELECT changeagent.untrack_columns('price')").stderr, "it has ended")
+    shop.own(PUBLISH.replace("eur", last))
+    check("--repair" in shop.answer(), shop.answer())
+    shop.run([node], "--repair")
+    migrate(shop, node, "", "id, tenant, " + last)
+    check_harmless(node)
