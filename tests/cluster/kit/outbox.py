@@ -72,8 +72,6 @@ def older_relay():
 
 
 def recipe(page, word):
-    if word == "GRANT USAGE":
-        return GRANTS
     return next(block for block in blocks(page, "sql") if word in block)
 
 

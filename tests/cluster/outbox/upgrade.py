@@ -9,7 +9,8 @@ from kit.commands import endpoints_of, execute
 from kit.files import write_file
 from kit.harness import Sandbox, ask_until, check, has_long_form, tool, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
-from kit.outbox import PROGRAMS, RELAY, Postgres, Relay, Session, arrived, check_arrived, recipe, relay_of, schema_of
+from kit.outbox import GRANTS, PROGRAMS, RELAY, Postgres, Relay, Session, arrived, check_arrived, recipe, relay_of
+from kit.outbox import schema_of
 from kit.releases import LEVEL, LEVELS, VERSION_1_2, VERSION_1_3, VERSION_1_4, each_release, older_node, older_programs
 from kit.tables import PAGE, PRICE as TABLE, PUBLISH, Shop, check_prices
 from kit.validators import Validator, set_validator
@@ -170,7 +171,7 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, release, 
     wait_level(node, LEVELS[release])
     with Shop(schema=earlier) as shop:
         if installer == "postgres":
-            shop.sql("DROP SCHEMA changeagent CASCADE;" + schema_of(earlier) + recipe(PAGE, "GRANT USAGE") +
+            shop.sql("DROP SCHEMA changeagent CASCADE;" + schema_of(earlier) + GRANTS +
                      "SELECT changeagent.set_owner('owner')")
         shop.own(TABLE % 50 + PUBLISH + "CREATE SEQUENCE ids START 100; GRANT ALL ON price, ids TO app;"
                  "CREATE TABLE gone (id int PRIMARY KEY); SELECT changeagent.publish('gone', 'gone/{id}')")
