@@ -82,9 +82,11 @@ BEGIN
     IF (SELECT relowner <> installer FROM pg_class WHERE oid = 'changeagent.tracked'::regclass) THEN
         EXECUTE format('ALTER TABLE changeagent.tracked OWNER TO %s', installer);
     END IF;
-    FOR f IN SELECT proowner::regrole AS owner FROM pg_proc  -- after the set_owner of an earlier release
-            WHERE oid = 'changeagent.capture'::regproc AND proowner <> installer LOOP
-        EXECUTE format('GRANT SELECT, INSERT, UPDATE ON changeagent.tracked TO %s', f.owner);
+    -- The grants from before an upgrade, such as those of set_owner or for pg_dump, do not name this table.
+    FOR f IN SELECT privilege_type, coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC') AS role
+            FROM pg_class, aclexplode(relacl) WHERE oid = 'changeagent.published'::regclass
+                AND privilege_type IN ('SELECT', 'INSERT', 'UPDATE') LOOP
+        EXECUTE format('GRANT %s ON changeagent.tracked TO %s', f.privilege_type, f.role);
     END LOOP;
     EXECUTE format('ALTER VIEW changeagent.triggers OWNER TO %1$s; ALTER VIEW changeagent.unlisted OWNER TO %1$s',
                    installer);

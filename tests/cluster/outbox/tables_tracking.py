@@ -4,7 +4,8 @@ from kit.changes import changes_of
 from kit.commands import execute
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
-from kit.outbox import PROGRAMS, Session, recipe, relay_findings, wait_finding
+from kit.outbox import PROGRAMS, RELAY, Session, recipe, relay_findings, relay_of, schema_of, wait_finding
+from kit.releases import VERSION_1_4, each_release
 from kit.tables import CANNOT_TELL, PAGE, PRICE, PUBLISH, Shop, check_prices
 
 SECRET = "UPDATE price SET cost = 'SECRET';"
@@ -257,3 +258,18 @@ def test_a_name_that_is_taken_between_a_restart_and_the_next_look_needs_the_owne
     shop.run([node], "--repair")
     migrate(shop, node, "", "id, tenant, " + last)
     check_harmless(node)
+
+
+@each_release(VERSION_1_4)
+def test_the_grants_from_before_an_upgrade_cover_the_state_of_tracking(sandbox, release):
+    """`backup` dumps the database, and `app` has its grants from set_owner."""
+    with Shop(schema=relay_of(release)) as shop:
+        shop.sql(PRICE % 1 + """CREATE ROLE backup LOGIN; GRANT USAGE ON SCHEMA changeagent TO backup;
+            GRANT SELECT ON ALL TABLES IN SCHEMA changeagent, public TO backup;
+            GRANT SELECT ON ALL SEQUENCES IN SCHEMA changeagent TO backup;
+            ALTER TABLE price OWNER TO app; SELECT changeagent.set_owner('app')""")
+        shop.sql(schema_of(RELAY))
+        execute(PROGRAMS + "pg_dump", "-f", sandbox.dir + "/shop.sql", shop.place() + " user=backup", code=0)
+        shop.sql("SET ROLE app;" + PUBLISH + TRACK)
+        said = shop.try_sql("SET ROLE backup; UPDATE changeagent.tracked SET hidden = '{}'").stderr
+        check("permission denied" in said, "a reader may change the hidden columns")
