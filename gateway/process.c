@@ -8,6 +8,7 @@
 #include "gateway/http_server.h"
 #include "gateway/http/listen_socket.h"
 #include "gateway/http/server_certificate.h"
+#include "gateway/signed_tokens.h"
 #include "gateway/token_file.h"
 
 #include <stddef.h>
@@ -207,6 +208,7 @@ static enum err check(void *self)
 static void on_tick(void *owner)
 {
     struct process *process = owner;
+    token_file_update_keys(&process->tokens, &process->gateway);
     ring_tick(&process->gateway.ring, clock_now_ms());
     if (leader_contact_is_lost(&process->gateway.contact))
         ring_wake_without_leader(&process->gateway.ring);
@@ -250,6 +252,7 @@ static enum err open_gateway(void *self)
     gateway->prefix = process->prefix != NULL ? process->prefix : "";
     gateway->tls_until_s = server_certificate_until_s((char *)process->certificate.data);
     ring_open(&gateway->ring);
+    token_file_update_keys(&process->tokens, gateway);
     pthread_mutex_init(&gateway->batches.lock, NULL);
     TRY(read_pool_open(&gateway->readers, &gateway->access, (uint32_t)process->read_threads,
                        false));
@@ -321,6 +324,8 @@ static void close_gateway(void *self)
     machine_cache_close(&gateway->machines);
     table_cache_close(&gateway->tables);
     ring_close(&gateway->ring);
+    signed_tokens_close(gateway);
+    key_sets_close(&process->tokens.key_sets);
     if (gateway->tokens != NULL)
         tokens_close(gateway->tokens);
     bytes_free(gateway->tokens);

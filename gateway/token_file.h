@@ -3,6 +3,7 @@
 #define GATEWAY_TOKEN_FILE_H
 
 #include "gateway/cluster/gateway.h"
+#include "gateway/key_sets.h"
 
 #include <sys/stat.h>
 
@@ -12,7 +13,8 @@ struct token_file {
     const char *path; /* NULL if the gateway does not use tokens */
     struct stat seen;
     bool is_unreadable; /* the cause may pass without a change to the file, so reads are retried */
-    bool has_new;       /* the previous token_file_check loaded new tokens */
+    bool has_new;       /* the previous token_file_check loaded new tokens, or keys changed */
+    struct key_sets key_sets;
 };
 
 /* Appends the contents of a file and a NUL to `text`. If the file cannot be read, prints `option`
@@ -26,5 +28,9 @@ MUST_USE enum err token_file_open(struct token_file *file, struct gateway *gatew
 /* Reads the file again if it has changed, and ends the streams of tokens that were removed. If the
  * file is invalid or unreadable, the previous tokens remain in use. */
 void token_file_check(struct token_file *file, struct gateway *gateway);
+
+/* Keeps the keys of signed tokens current, and ends the streams of keys that were withdrawn. Call
+ * this several times a second. */
+void token_file_update_keys(struct token_file *file, struct gateway *gateway);
 
 #endif

@@ -33,6 +33,14 @@ struct kept_rollouts {
     struct ca_error error;
 };
 
+enum { FORGERY_SENDERS = 4096 };
+
+/* What invalid signatures have cost in the current period (signed_tokens.h). */
+struct forgeries {
+    uint64_t period, wasted_us;
+    bool senders[FORGERY_SENDERS]; /* by the id of the address */
+};
+
 struct gateway {
     struct cluster_access access;
     struct http_loop loop;
@@ -56,6 +64,10 @@ struct gateway {
     pthread_mutex_t tokens_lock;
     struct tokens *tokens;        /* NULL if no tokens are used */
     struct cpu_activity activity; /* which tokens are active; protected by `tokens_lock` */
+    /* Of signed tokens. Only the thread of libmicrohttpd uses the first two. */
+    struct hash_table verified;
+    struct forgeries forgeries;
+    _Atomic uint64_t key_sets_failed, key_set_age_s;
     struct gateway_counters counters;
     struct option_list cors_origins;
     const char *scheme, *prefix; /* parts of the gateway's URLs; the prefix may be empty */

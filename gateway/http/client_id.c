@@ -23,7 +23,7 @@ static uint64_t id_of_bytes(struct span bytes)
 
 uint64_t client_id_of_token(const struct rights *rights)
 {
-    return id_of_hash(rights->hash);
+    return rights->is_signed ? id_of_bytes(SPAN_TEXT(rights->name)) : id_of_hash(rights->hash);
 }
 
 uint64_t client_id_of_certificate(struct MHD_Connection *connection)

@@ -2,6 +2,7 @@
 # FUZZ_TOTAL_SECONDS=n divides n seconds among them instead.
 FUZZ_SECONDS ?= $(if $(FUZZ_TOTAL_SECONDS),$(shell echo $$(($(FUZZ_TOTAL_SECONDS) / $(words $(FUZZERS)) + 1))),30)
 FUZZ_SOURCES := $(wildcard protocol/*.c protocol/*/*.c common/*.c) gateway/http/route.c gateway/http/tokens.c gateway/http/http_limits.c gateway/handlers/change_encode_json.c
+FUZZ_SOURCES += gateway/http/jwt.c gateway/http/token_template.c
 FUZZ_SOURCES += client/c/checkpoint/s3_access.c client/c/checkpoint/s3_reply.c
 FUZZERS := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/*_fuzz.c))
 
