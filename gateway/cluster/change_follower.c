@@ -34,7 +34,7 @@ static void add(struct change_follower *follower, const struct ca_row *row, stru
     struct ring_item item = {.id = row->id, .ts = row->ts};
     cluster_access_change(row, &change);
     bytes_clear(json);
-    change_json_write(row->id, row->ts, &change, json);
+    item.json_data = change_json_write(row->id, row->ts, &change, json);
     print_cursor(follower, row->id, row->hash, item.cursor);
     item.tags = change.tags;
     item.key = change.key;

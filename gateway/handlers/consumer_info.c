@@ -9,13 +9,23 @@
 #include "delivery/rollout/consumer_states.h"
 #include "protocol/tables/relay_reports.h"
 
-/* A token with limited permissions sees only the watchers of prefixes that it may read. Consumers
- * that follow the log instead of a prefix are hidden from such a token, because the gateway does
- * not know what they read. */
+/* A derived position shows when the follower's tags last changed, so the token must cover them. The
+ * row of a rejected report has a name that another client chose. */
+static bool is_own_follower(const struct rights *rights, const struct ca_consumer_info *info)
+{
+    for (const char *tag = info->tags; tag != NULL && *tag != '\0'; tag += strlen(tag) + 1)
+        if (!terms_cover(&rights->read, SPAN_TEXT(tag)))
+            return false;
+    return !info->is_rejected && rights_report_as(rights, SPAN_TEXT(info->name));
+}
+
+/* A token with limited permissions sees the watchers of prefixes that it may read, and the
+ * followers under its own names. */
 bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info *info)
 {
     return rights_read_all(rights) ||
-           (info->prefix != NULL && rights_read_keys(rights, SPAN_TEXT(info->prefix)));
+           (info->prefix != NULL ? rights_read_keys(rights, SPAN_TEXT(info->prefix))
+                                 : is_own_follower(rights, info));
 }
 
 bool consumer_info_is_machine(const void *rights, const struct ca_consumer_info *info)

@@ -60,15 +60,26 @@ static bool is_same_origin(const struct http_request *request)
     return authority != NULL && host != NULL && strcasecmp(authority + 3, host) == 0;
 }
 
-bool cors_check_write(struct http_request *request)
+static bool check_origin(struct http_request *request)
 {
-    if (!route_is_write(request->route) || allowed_origin(request) != NULL ||
-        is_same_origin(request) || is_safe_behind_proxy(request))
+    if (allowed_origin(request) != NULL || is_same_origin(request))
         return true;
     http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
                      "the write was rejected because it comes from a page of another origin; to "
                      "allow that origin, add it to cors_origins");
     return false;
+}
+
+bool cors_check_write(struct http_request *request)
+{
+    return !route_is_write(request->route) || is_safe_behind_proxy(request) ||
+           check_origin(request);
+}
+
+/* A GET needs a preflight only if it has a token. */
+bool cors_check_writing_get(struct http_request *request)
+{
+    return route_is_write(request->route) || request->rights != NULL || check_origin(request);
 }
 
 void cors_add_headers(const struct http_request *request, struct MHD_Response *response)

@@ -18,4 +18,8 @@ void cors_add_headers(const struct http_request *request, struct MHD_Response *r
  * listed in `cors_origins`. In that case, sets an error reply and returns false. */
 bool cors_check_write(struct http_request *request);
 
+/* Does the same for a GET that writes to the log. Accepts the requests that cors_check_write has
+ * checked. */
+bool cors_check_writing_get(struct http_request *request);
+
 #endif

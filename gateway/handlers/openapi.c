@@ -194,7 +194,13 @@ static void write_parameters(struct json_out *json, const struct route *route)
         if ((route->params >> slot & 1) != 0)
             write_query_parameter(json, &param_table[slot],
                                   (route_required_params[route->name] >> slot & 1) != 0);
-    if (route_is_write(route) && !names_consumer(route) && route->name != ROUTE_release_abort)
+    if (route->name == ROUTE_follow || route->name == ROUTE_follow_ack) {
+        begin_parameter(json, "Last-Event-ID", "header",
+                        route_is_write(route) ? REQUIRED : OPTIONAL,
+                        "the id of the last event that the client has handled");
+        end_parameter(json, "string");
+    } else if (route_is_write(route) && !names_consumer(route) &&
+               route->name != ROUTE_release_abort)
         write_header(json, "Idempotency-Key",
                      "a write that is repeated with the same value takes effect once");
     if (returns_etag(route) || route->name == ROUTE_key_write || route->name == ROUTE_key_delete) {

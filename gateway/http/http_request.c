@@ -13,10 +13,18 @@ const char *http_request_header(const struct http_request *request, const char *
 
 /* Writes the detail of a 410 error with advice for HTTP clients, because the node's own advice
  * names fields of the native protocol. */
-static void explain_gone(const struct ca_error *error, struct ca_error *shown)
+static void explain_gone(const struct http_request *request, const struct ca_error *error,
+                         struct ca_error *shown)
 {
-    static const char advice[] = "to start at the oldest retained change, send oldest=true instead "
-                                 "of since, since-time, cursor, before or Last-Event-ID";
+    const char *advice = "to start at the oldest retained change, send oldest=true instead "
+                         "of since, since-time, cursor, before or Last-Event-ID";
+    if (request->route->name == ROUTE_follow_ack)
+        advice = "the position was not stored; open the stream again";
+    else if (request->route->name == ROUTE_follow && params_has(&request->params, PARAM_CURRENT))
+        advice = "to get a new copy, omit Last-Event-ID";
+    else if (request->route->name == ROUTE_follow)
+        advice = "to skip what is lost, send DELETE /consumers/NAME, and start with oldest=true "
+                 "and no Last-Event-ID";
     if (error->code == CA_TRUNCATED)
         snprintf(shown->detail, sizeof shown->detail,
                  "the changes before %llu were trimmed from the log; %s",
@@ -33,7 +41,7 @@ void http_request_fail(struct http_request *request, const struct ca_error *erro
                        params_has(&request->params, PARAM_AT) ||
                        params_has(&request->params, PARAM_CHANGE);
     if (!is_write && !names_point && http_status_of(error) == HTTP_GONE)
-        explain_gone(error, &shown);
+        explain_gone(request, error, &shown);
     /* Use a generic message, because the node's message would let the client distinguish an absent
      * key from a key that it may not read. */
     if (error->code == CA_NOT_FOUND && !rights_read_all(request->rights))

@@ -94,16 +94,31 @@ void change_json_metadata(struct json_out *json, uint64_t id, uint64_t ts,
         json_out_flag(json, "unchecked", true);
 }
 
-void change_json_write(uint64_t id, uint64_t ts, const struct change *change, struct bytes *out)
+struct span change_json_write(uint64_t id, uint64_t ts, const struct change *change,
+                              struct bytes *out)
 {
     struct json_out json = {.to = out};
     json_out_begin(&json, NULL, '{');
     change_json_metadata(&json, id, ts, change);
-    if (change_json_is_json(change->ctype, change->data))
+    bool is_json = change_json_is_json(change->ctype, change->data);
+    if (is_json)
         add_json(json_out_value(&json, "data"), change->data);
     else
         json_out_data(&json, "data_text", "data_base64", change->data);
     json_out_end(&json, '}');
+    return is_json ? change->data : (struct span){0};
+}
+
+void change_json_write_exact(struct span object, struct span json_data, struct bytes *out)
+{
+    if (json_data.size == 0) {
+        bytes_append_span(out, object);
+        return;
+    }
+    bytes_append(out, object.data, object.size - json_data.size - strlen("\"data\":}"));
+    bytes_append_span(out, SPAN_TEXT("\"data_text\":"));
+    json_out_text(&(struct json_out){.to = out}, NULL, json_data);
+    bytes_append(out, "}", 1);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */

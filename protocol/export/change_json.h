@@ -14,8 +14,14 @@
 #include "common/json_out.h"
 #include "protocol/log/change.h"
 
-/* Appends the change to `out` as a JSON object on one line. `_id` and `_ts` are omitted if 0. */
-void change_json_write(uint64_t id, uint64_t ts, const struct change *change, struct bytes *out);
+/* Appends the change to `out` as a JSON object on one line. `_id` and `_ts` are omitted if 0.
+ * Returns the change's data if the object ends with it as `data`, and else an empty span. */
+struct span change_json_write(uint64_t id, uint64_t ts, const struct change *change,
+                              struct bytes *out);
+
+/* Appends `object`, which change_json_write has written, with `data_text` in place of `data`, so
+ * that a reader gets the exact bytes. `json_data` is what that call has returned. */
+void change_json_write_exact(struct span object, struct span json_data, struct bytes *out);
 
 /* Writes the fields of a change, except for its data, into the current JSON object. */
 void change_json_metadata(struct json_out *json, uint64_t id, uint64_t ts,

@@ -26,7 +26,7 @@ REPEATS = 2  # requests for each field in a round
 NOT_REPEATED = {"watch_keys", "scan_at", "key_history", "watch", "ttl", "if-prefix", "if-key", "at", "history",
                 "tree", "search", "value_read", "value_write", "value_delete", "versions", "diff", "rollback_plan",
                 "rollback", "consumers", "rollout", "token", "puts", "writer_name", "release", "release_diff",
-                "release_abort"}
+                "release_abort", "follow_ack"}
 TRIES_MAX = 200  # for a field that has not been part of a successful request yet
 PAGE_S = 0.2  # a gateway ends a page after this time, and a node a little later
 CONTROLS = ("list", "scan", "consumers", "rules", "validators", "checkpoints", "holders", "clients")

@@ -1,4 +1,5 @@
 """Draws the requests of tenant A. Every request type, field and parameter needs an entry here."""
+import hashlib
 import json
 import urllib.parse
 
@@ -22,7 +23,8 @@ REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"], "tree": ["p
                        "value_read": ["key"], "value_write": ["key", "base"], "value_delete": ["key", "base"],
                        "diff": ["from"], "rollback_plan": ["to"], "rollback": ["to", "base", "history"],
                        "rollout": ["change"], "consumer_report": ["prefix", "cursor"], "release": ["prefix"],
-                       "release_diff": ["prefix", "release"], "release_abort": ["prefix", "release"]}
+                       "release_diff": ["prefix", "release"], "release_abort": ["prefix", "release"],
+                       "follow": ["tag"], "follow_ack": ["tag", "consumer"]}
 KEY_OR_PREFIX = {"versions", "diff", "rollback_plan", "rollback"}  # these routes get exactly one of the two
 DENIED_ROUTES = {"hooks", "validators"}  # to a gateway with A's certificate; for tokens, routes.def says so
 
@@ -153,6 +155,8 @@ class Draw:
         if route.name in KEY_OR_PREFIX:
             selection = wanted if wanted in ("key", "prefix") else self.one("key", "prefix")
             chosen = [selection] + [name for name in chosen if name not in ("key", "prefix")]
+        if route.name == "follow":
+            chosen.append("consumer" if {"since", "oldest"} & set(chosen) else self.one("consumer", "current"))
         self.query = query = {}
         self.path_end = PATHS[route.name](self) if route.path.endswith("*") else None
         # Other values depend on the key, and if-key also on base.
@@ -161,11 +165,14 @@ class Draw:
         path = route.path.replace("#", str(self.id() + 1))
         if path.endswith("*"):
             path = path[:-1] + urllib.parse.quote(self.path_end)
-        headers = {name: HEADERS[name](self) for name in self.choose(ROUTE_HEADERS.get(route.name, []), wanted)}
+        headers = {name: find(HEADERS, route.name, name)(self)
+                   for name in self.choose(ROUTE_HEADERS.get(route.name, []), wanted)}
+        if route.name == "follow_ack":
+            headers["Last-Event-ID"] = self.follow_id()
         body = "" if route.method == "GET" else BODIES[route.name](self)
         if body:
             headers["Content-Type"] = "application/json"
-        may_be_head = route.method == "GET" and route.right != "ALL" and route.name != "watch"
+        may_be_head = route.method == "GET" and route.right != "ALL" and route.name not in ("watch", "follow")
         may_be_head = may_be_head and "Accept" not in headers
         is_head = may_be_head and self.chance.random() < 0.1
         return {"method": "HEAD" if is_head else route.method, "headers": headers, "body": body,
@@ -177,6 +184,12 @@ class Draw:
         ids = [row["id"] for row in map(self.world.rows.__getitem__, range(1, self.world.last_id + 1))
                if key in names.A_KEYS and row.get("key") == key]
         return self.mostly(ids[-1:] or [0], [0, self.id()])
+
+    def follow_id(self):
+        """A forged id that fits the request's tags, at any stage of a copy."""
+        digests = (hashlib.blake2b(tag.encode(), digest_size=32).digest() for tag in self.query["tag"])
+        digest = sum(int.from_bytes(digest[:8], "little") for digest in digests) + ("current" in self.query)
+        return "%s~%d~%d~%d" % (self.cursor(), digest % 2 ** 64, *sorted([self.id(), self.id()]))
 
     def http_time(self):
         return "@%d.%09d" % divmod(self.time(), 10 ** 9)
@@ -283,7 +296,8 @@ PARAMETERS = {
     **each("since until", Draw.id),
     **each("cursor before", Draw.cursor),
     **each("all-tag no-tag", lambda draw: draw.terms(0.4)),
-    **each("oldest current last reverse linearizable write allow-unvalidated machines relays", among(1)),
+    **each("oldest current last reverse linearizable write allow-unvalidated machines relays exact", among(1)),
+    "consumer": Draw.consumer,
     "private": among("true", "false"),
     **each("key_write.tag key_delete.tag", Draw.tags),
     "since-time": lambda draw: draw.one(draw.http_time(), "-1h"),
@@ -336,20 +350,21 @@ BODIES = {  # of routes other than GET
     "key_write": among('{"a":1}', "[2]"),
     "value_write": among("edited"),
     "consumer_report": lambda draw: "the check failed" if "failed" in draw.query else "",
-    **each("key_delete value_delete rollback release_abort consumer_remove", among("")),
+    **each("key_delete value_delete rollback release_abort consumer_remove follow_ack", among("")),
 }
 
 HEADERS = {
     **each("If-Match If-None-Match", Draw.etag),
     "Idempotency-Key": Draw.write_name,
     "Last-Event-ID": Draw.cursor,
+    "follow.Last-Event-ID": Draw.follow_id,
     "Accept": among("text/event-stream"),
 }
 
 ROUTE_HEADERS = {
     **each("changes_write value_write value_delete rollback", ["Idempotency-Key"]),
     "changes_read": ["Accept", "Last-Event-ID"],
-    "watch": ["Last-Event-ID"],
+    **each("watch follow", ["Last-Event-ID"]),
     **each("change_data key_read", ["If-Match", "If-None-Match"]),
     **each("key_write key_delete", ["If-Match", "If-None-Match", "Idempotency-Key"]),
 }

@@ -6,7 +6,7 @@ import urllib.parse
 from kit.checkpoints import begin_record, end_record
 from kit.commands import execute
 from kit.consumers import report
-from kit.gateway import Gateway, new_token, node_and_gateway, open_release, send, token_flags
+from kit.gateway import Gateway, last_event_id, new_token, node_and_gateway, open_release, read_until, send, token_flags
 from kit.harness import TESTS, check, put_map, status, wait_for
 from kit.node_library import need_node_tools
 from kit.retention import trim_with_noise
@@ -109,7 +109,9 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
     client.call("member", id=status(node)["node"])
     with send(gateway, "/ca/watch", token) as events:
         check(events.recv(1 << 16).decode().count("text/event-stream") == 1, "the type of a watch")
-    client.succeeded.add("watch")
+    with send(gateway, "/ca/follow?consumer=web.2&oldest=true", token) as events:
+        client.call("follow_ack", consumer="web.2", **last_event_id(read_until(events, "data: {}\n\n")))
+    client.succeeded |= {"watch", "follow"}
     for name, (path, _, _) in client.operations.items():
         if name not in client.succeeded and "{file}" not in path:
             reply = client.call(name)

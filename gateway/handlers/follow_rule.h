@@ -1,0 +1,71 @@
+/* follow_rule.h - PURE: the event ids of /follow, and the decisions that are made from them.
+ *
+ * The gateway keeps nothing between requests. All that it must know of a follower is in the id of
+ * each event, CURSOR~FILTER~UNTIL~KNOWN. A client can forge an id, which must harm only itself.
+ *
+ * A copy gets the current values of its keys, and then the log. A worker gets only the log. */
+#ifndef GATEWAY_HANDLERS_FOLLOW_RULE_H
+#define GATEWAY_HANDLERS_FOLLOW_RULE_H
+
+#include "protocol/log/cursor.h"
+#include "protocol/log/filter.h"
+
+enum { FOLLOW_SUFFIX_MAX = 64 };
+
+struct follow_id {
+    struct cursor cursor;
+    uint64_t filter; /* see follow_filter */
+    uint64_t until;  /* a copy gets current values up to this change, and the log after it */
+    /* A copy is incomplete before this change, because the keys that changed while it was loading
+     * arrive with the log. For a worker, an earlier process of its name may have seen the changes
+     * up to it. */
+    uint64_t known;
+};
+
+/* The position that the cluster stores for a name. */
+struct follow_row {
+    bool exists, is_before_fork;
+    uint64_t position;
+};
+
+/* Returns a digest of what is followed. It does not depend on the order of the tags. */
+uint64_t follow_filter(const struct texts *tags, bool is_copy);
+
+/* Returns false if `text` is not an id. */
+bool follow_id_parse(struct span text, struct follow_id *id);
+
+/* Writes the part of the id that follows the cursor. */
+void follow_id_print_suffix(const struct follow_id *id, char suffix[FOLLOW_SUFFIX_MAX]);
+
+/* Where a position stands in relation to the end of the log. */
+enum follow_standing {
+    FOLLOW_INSIDE,
+    FOLLOW_AHEAD,         /* it names a change that does not exist yet */
+    FOLLOW_OTHER_HISTORY, /* it is valid only with a proof that it precedes the fork */
+    FOLLOW_OTHER_CLUSTER,
+};
+enum follow_standing follow_standing_of(const struct follow_id *id, const struct cursor *head);
+
+bool follow_copy_is_complete(const struct follow_id *id);
+
+/* Returns false if the copy must be reset, whatever the log still has. */
+bool follow_copy_may_resume(const struct follow_id *id, uint64_t filter, const struct cursor *head);
+
+/* Returns the id of the `reset` event of a copy. */
+struct follow_id follow_copy_first_id(uint64_t filter, const struct cursor *head);
+
+/* Returns the change after which the copy needs the log. */
+uint64_t follow_copy_needs(const struct follow_id *id);
+
+/* Returns true if `row` claims no more than the copy has. */
+bool follow_copy_fits_row(const struct follow_id *id, const struct follow_row *row);
+
+/* Returns the position of a worker that has sent no id: that of its row, or else `since`. */
+struct follow_id follow_worker_first_id(const struct follow_row *row, uint64_t since,
+                                        const struct cursor *head);
+
+/* Returns the time from `live` to the next one, or UINT32_MAX if none is due. A named follower
+ * acknowledges each `live`, so this also paces its writes. */
+uint32_t follow_live_interval_ms(bool is_named, bool has_changes);
+
+#endif

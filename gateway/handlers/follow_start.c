@@ -1,0 +1,345 @@
+#include "gateway/handlers/follow_start.h"
+
+#include "client/private.h"
+#include "gateway/cluster/read_job.h"
+#include "gateway/handlers/change_query.h"
+#include "gateway/handlers/consumer_report.h"
+#include "gateway/handlers/cors.h"
+#include "gateway/handlers/event_stream.h"
+#include "gateway/handlers/follow_stream.h"
+#include "gateway/handlers/key_params.h"
+#include "protocol/tables/consumer_reports.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* A request in a reader thread. A function that takes it returns false after a failure, and has
+ * then set `error` or the reply. */
+struct start {
+    struct http_request *request;
+    struct reader *reader;
+    struct ca *ca;
+    bool is_copy, is_named, has_id;
+    uint64_t filter;
+    struct follow_id id;
+    struct cursor head;
+    struct stored_place stored;
+    struct follow_row row;
+    struct ca_error error;
+};
+
+static const char *last_event_id(const struct http_request *request)
+{
+    const char *id = http_request_header(request, "Last-Event-ID");
+    return id != NULL && *id != '\0' ? id : NULL;
+}
+
+static bool read_id(const struct http_request *request, struct follow_id *id)
+{
+    if (last_event_id(request) == NULL || !follow_id_parse(SPAN_TEXT(last_event_id(request)), id))
+        return false;
+    if (!rights_read_all(request->rights)) /* see resolve() in change_query.c */
+        memset(id->cursor.hash, 0, HASH_SIZE);
+    return true;
+}
+
+static uint64_t filter_of(const struct params *params)
+{
+    return follow_filter(&params->lists[0], params->number[PARAM_CURRENT] != 0);
+}
+
+/* ---- errors ---------------------------------------------------------------------------------- */
+
+static bool check(struct start *start, enum ca_code code)
+{
+    if (code != CA_OK)
+        start->error = *ca_last_error(start->ca);
+    return code == CA_OK;
+}
+
+static bool refuse(struct start *start, enum err err, const char *detail)
+{
+    change_query_refuse(&start->error, err, detail);
+    return false;
+}
+
+static bool postpone(struct start *start)
+{
+    refuse(start, ERR_NOT_READY,
+           "the node lags, builds its index of current values, or was restored; try again");
+    start->error.code = CA_AGAIN;
+    return false;
+}
+
+static bool is_gone(const struct start *start)
+{
+    return http_status_of(&start->error) == HTTP_GONE;
+}
+
+static void reply_failure(struct start *start)
+{
+    if (start->request->reply.status == 0)
+        http_request_fail(start->request, &start->error, false);
+}
+
+/* ---- the cluster ----------------------------------------------------------------------------- */
+
+/* Like check, for a call without a position. If that is gone, it is the handle that is outdated. */
+static bool check_handle(struct start *start, enum ca_code code)
+{
+    if (check(start, code) || !is_gone(start))
+        return code == CA_OK;
+    reader_reset(start->reader);
+    return postpone(start);
+}
+
+static bool read_head(struct start *start)
+{
+    struct ca_head head;
+    return check_handle(start, ca_head(start->ca, &head)) &&
+           (cursor_parse(SPAN_TEXT(head.cursor), &start->head) == ERR_NONE || postpone(start));
+}
+
+static bool read_row(struct start *start)
+{
+    const struct stored_place *stored = &start->stored;
+    const char *name = params_string(&start->request->params, PARAM_CONSUMER);
+    if (!check_handle(start, stream_place_read(start->ca, name, &start->stored)))
+        return false;
+    start->row = (struct follow_row){stored->exists, stored->is_before_fork, stored->position};
+    return stored->exists || consumer_report_check_room(start->request, start->reader);
+}
+
+static bool open_start(struct start *start, struct http_request *request, struct reader *reader)
+{
+    *start = (struct start){.request = request,
+                            .reader = reader,
+                            .ca = reader_handle(reader),
+                            .is_copy = request->params.number[PARAM_CURRENT] != 0,
+                            .is_named = params_has(&request->params, PARAM_CONSUMER),
+                            .filter = filter_of(&request->params)};
+    start->has_id = read_id(request, &start->id);
+    if (start->ca == NULL)
+        return postpone(start);
+    /* The head is read last, so that no stored position is beyond it. */
+    if ((start->is_named && !read_row(start)) || !read_head(start))
+        return false;
+    if (start->has_id && follow_standing_of(&start->id, &start->head) == FOLLOW_OTHER_CLUSTER)
+        return refuse(start, ERR_HISTORY, "Last-Event-ID belongs to another cluster");
+    return true;
+}
+
+static struct span encode_filter(const struct start *start, uint8_t record[FOLLOWED_MAX])
+{
+    const struct texts *lists = start->request->params.lists;
+    const struct filter filter = {&lists[0], &lists[1], &lists[2]};
+    return SPAN(record, followed_encode(&filter, (struct span){0}, (struct span){0}, record));
+}
+
+static bool store_position(struct start *start, uint64_t position, bool is_proven)
+{
+    uint8_t record[FOLLOWED_MAX];
+    char history[17];
+    snprintf(history, sizeof history, "%016" PRIx64, start->head.history);
+    const struct consumer_report report = {.name = start->request->params.key,
+                                           .history = SPAN_TEXT(history),
+                                           .position = position,
+                                           .hold_s = CONSUMER_UNCHANGED,
+                                           .proven = is_proven,
+                                           .follows = encode_filter(start, record)};
+    return check(start, consumer_put_report(start->ca, &report, NULL));
+}
+
+static bool store_incomplete(struct start *start)
+{
+    const struct consumer_report report = {.name = start->request->params.key,
+                                           .position = follow_copy_needs(&start->id),
+                                           .hold_s = CONSUMER_UNCHANGED,
+                                           .incomplete = true};
+    return check(start, consumer_put_report(start->ca, &report, NULL));
+}
+
+/* Moves the id into the present history. Fails if it may have seen a discarded change. */
+static bool enter_history(struct start *start)
+{
+    enum follow_standing standing = follow_standing_of(&start->id, &start->head);
+    if (standing == FOLLOW_AHEAD)
+        return refuse(start, ERR_AHEAD, err_sentence(ERR_AHEAD));
+    if (standing == FOLLOW_OTHER_HISTORY && !check(start, fork_cross(start->ca, &start->id.cursor)))
+        return false;
+    start->id.known = min_u64(start->id.known, start->head.id);
+    return true;
+}
+
+static bool send_first_page(struct start *start, bool resets)
+{
+    enum follow_page result =
+        follow_stream_send_from(start->request, start->reader, &start->id, resets, &start->error);
+    return result == FOLLOW_PAGE_SENT || (result != FOLLOW_PAGE_FAILED && postpone(start));
+}
+
+/* ---- copies ---------------------------------------------------------------------------------- */
+
+/* The row is marked before the client gets the first event, so it never claims too much. */
+static bool reset_copy(struct start *start)
+{
+    start->id = follow_copy_first_id(start->filter, &start->head);
+    if (!send_first_page(start, true))
+        return is_gone(start) && postpone(start);
+    return !start->is_named || store_incomplete(start);
+}
+
+static bool begin_copy(struct start *start)
+{
+    if (!start->has_id || !follow_copy_may_resume(&start->id, start->filter, &start->head))
+        return reset_copy(start);
+    if (!enter_history(start) || !send_first_page(start, false))
+        return is_gone(start) && reset_copy(start);
+    return !start->is_named || follow_copy_fits_row(&start->id, &start->row) ||
+           store_incomplete(start);
+}
+
+/* ---- workers --------------------------------------------------------------------------------- */
+
+/* Clears the mark that a fork has left on the row, unless an earlier process of this name may have
+ * seen a discarded change. `earlier` is the last change that it can have seen. */
+static bool prove_row(struct start *start, struct cursor earlier)
+{
+    memset(earlier.hash, 0, HASH_SIZE);
+    if (!check(start, fork_cross(start->ca, &earlier)))
+        return is_gone(start);
+    start->row.is_before_fork = false;
+    return store_position(start, start->row.position, true);
+}
+
+static bool resume_worker(struct start *start)
+{
+    struct cursor earlier = start->id.cursor;
+    earlier.id = start->id.known;
+    if (!enter_history(start))
+        return false;
+    return earlier.history == start->head.history || !start->row.is_before_fork ||
+           prove_row(start, earlier);
+}
+
+static void warn_worker(const struct start *start)
+{
+    uint8_t record[FOLLOWED_MAX];
+    if (start->row.is_before_fork)
+        follow_stream_warn(start->request,
+                           "its position was stored before a restore or failover, so the consumer "
+                           "may have processed changes that were discarded");
+    if (followed_has_grown(SPAN(start->stored.follows, start->stored.follows_size),
+                           encode_filter(start, record)))
+        follow_stream_warn(
+            start->request,
+            "the filter has grown, but it does not get the earlier changes of its new tags");
+}
+
+static bool begin_worker(struct start *start)
+{
+    const struct params *params = &start->request->params;
+    uint64_t oldest = sub_or_zero(start->stored.first_id, 1);
+    bool wants_oldest = params->number[PARAM_OLDEST] != 0 && !start->has_id && !start->row.exists;
+    if (!start->has_id)
+        start->id = follow_worker_first_id(
+            &start->row, wants_oldest ? oldest : params->number[PARAM_SINCE], &start->head);
+    if (!resume_worker(start))
+        return false;
+    start->id.filter = start->filter;
+    start->id.until = 0;
+    warn_worker(start);
+    if (!send_first_page(start, false)) /* another trim may have moved the oldest change */
+        return wants_oldest && is_gone(start) && postpone(start);
+    /* A trimmed position cannot be stored, and the page has proved that nothing was missed. */
+    return start->row.exists || store_position(start, max_u64(start->id.cursor.id, oldest), false);
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+static bool begin(struct http_request *request, struct reader *reader)
+{
+    struct start start;
+    request->stream->has_begun =
+        open_start(&start, request, reader) && (start.is_copy ? begin_copy : begin_worker)(&start);
+    request->params.number[PARAM_LINEARIZABLE] = 0;
+    if (!request->stream->has_begun) {
+        event_stream_close(request);
+        reply_failure(&start);
+    }
+    return true;
+}
+
+static bool store_id(struct start *start)
+{
+    enum follow_standing standing = follow_standing_of(&start->id, &start->head);
+    if (standing == FOLLOW_AHEAD)
+        return refuse(start, ERR_AHEAD, err_sentence(ERR_AHEAD));
+    if (standing == FOLLOW_OTHER_HISTORY)
+        return refuse(start, ERR_HISTORY, "Last-Event-ID is from before a restore or failover");
+    if (start->is_copy && !follow_copy_is_complete(&start->id))
+        return store_incomplete(start);
+    return store_position(start, start->id.cursor.id, false);
+}
+
+static bool acknowledge(struct http_request *request, struct reader *reader)
+{
+    struct start start;
+    if (open_start(&start, request, reader) && store_id(&start))
+        bytes_append_span(&request->reply.body, SPAN_TEXT("{}\n"));
+    else
+        reply_failure(&start);
+    return true;
+}
+
+/* ---- in the thread of libmicrohttpd ---------------------------------------------------------- */
+
+static bool check_params(struct http_request *request)
+{
+    const struct params *params = &request->params;
+    if (params->number[PARAM_CURRENT] == 0)
+        return params_has(params, PARAM_CONSUMER) ||
+               key_params_reject(request, PARAM_CONSUMER, "is needed, unless current is true");
+    if (params_has(params, PARAM_SINCE) || params->number[PARAM_OLDEST] != 0)
+        return key_params_reject(request, PARAM_CURRENT, "cannot be combined with since or oldest");
+    /* The tags of the gateway's certificate would not be in the id, and they can change. */
+    return params->lists[0].count > 0 ||
+           key_params_reject(request, PARAM_CURRENT,
+                             "needs the parameter tag; for all keys, use GET /watch");
+}
+
+static bool allow(struct http_request *request)
+{
+    struct follow_id id;
+    if (last_event_id(request) != NULL && !read_id(request, &id)) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "Last-Event-ID: is not the id of an event of /follow");
+        return false;
+    }
+    request->params.key = request->params.text[PARAM_CONSUMER];
+    return change_query_allow(request) && check_params(request) &&
+           change_query_check_start(request) &&
+           (!params_has(&request->params, PARAM_CONSUMER) ||
+            (cors_check_writing_get(request) && consumer_report_allow(request)));
+}
+
+enum http_next follow_start(struct http_request *request)
+{
+    if (!allow(request))
+        return HTTP_REPLY;
+    request->params.number[PARAM_LINEARIZABLE] = 1;
+    follow_stream_open(request);
+    return event_stream_begin(request, begin);
+}
+
+enum http_next follow_start_acknowledgment(struct http_request *request)
+{
+    struct follow_id id;
+    if (!allow(request))
+        return HTTP_REPLY;
+    if (read_id(request, &id) && id.filter == filter_of(&request->params))
+        return read_job_submit_linearizable(request, acknowledge);
+    http_reply_error(&request->reply, HTTP_CONFLICT, ERR_BAD_REQUEST,
+                     "Last-Event-ID: is missing, or belongs to a stream with other parameters");
+    return HTTP_REPLY;
+}

@@ -1,0 +1,270 @@
+"""GET and PUT /follow: copies and workers that resume with nothing but the id of their last event."""
+import base64
+import json
+import os
+
+from kit.backups import backup, restore_in_place
+from kit.changes import write
+from kit.commands import CHANGEAGENT, execute
+from kit.consumers import incomplete_names, places, report
+from kit.gateway import Gateway, call, new_token, node_and_gateway, send, token_flags
+from kit.harness import Failed, check, status, wait_for
+from kit.nodes import one_node, wait_level
+from kit.releases import LEVEL
+from kit.retention import trim_with_noise
+from kit.shell import same
+
+
+class Follower:
+    """Keeps the client's whole rule: handle an event, keep its id, and reconnect with it."""
+
+    def __init__(self, query, token=None, last_id=""):
+        self.path, self.token, self.id = "/follow?" + query, token or {}, last_id
+        self.state, self.changes, self.resets, self.warnings, self.stream = {}, [], 0, [], None
+
+    def headers(self):
+        return {**self.token, **({"Last-Event-ID": self.id} if self.id else {})}
+
+    def connect(self, gateway):
+        def attempt():
+            with send(gateway, self.path, self.headers()) as line:
+                self.stream = line.makefile("rb")
+            code = int(self.stream.readline().split()[1])
+            text = self.stream.read() if code != 200 else b""
+            check(code in (200, 503), "%s: %d %r" % (self.path, code, text))
+            return code == 200
+        wait_for("a stream", attempt)
+        while self.stream.readline().strip():
+            pass
+        return self
+
+    def step(self):
+        """Handles one event, and returns its name. Returns None at the end of the stream."""
+        fields = dict(line.decode().rstrip("\n").split(": ", 1) for line in iter(self.read_line, b"\n"))
+        name = fields.get("event", "change" if "data" in fields else "position") if fields else None
+        if name == "reset":
+            self.state, self.changes, self.resets = {}, [], self.resets + 1
+        elif name == "warning":
+            self.warnings.append(json.loads(fields["data"])["warning"])
+        elif name == "change":
+            self.changes.append(change := json.loads(fields["data"]))
+            self.state[change.get("key")] = change.get("data")
+            if change.get("delete"):
+                del self.state[change["key"]]
+        self.id = fields.get("id", self.id)
+        return name
+
+    def read_line(self):
+        return self.stream.readline() or b"\n"
+
+    def until(self, name, count=1):
+        while count > 0:
+            got = self.step()
+            check(got or not name, "the stream has ended before %s" % name)
+            count -= got == name
+        return self
+
+    def catch_up(self, gateway):
+        for _ in range(2):  # half a copy meets a trim only after its last value
+            if "live" in iter(self.connect(gateway).step, None):
+                return self
+        raise Failed("the stream ends again and again")
+
+    def acknowledge(self, gateway, code=200):
+        return call(gateway, "PUT", self.path, None, self.headers(), code)
+
+    def fails(self, gateway, code):
+        return call(gateway, "GET", self.path, None, self.headers(), code)
+
+    def ids(self):
+        return [change["_id"] for change in self.changes]
+
+
+def ready_node(sandbox):
+    return wait_level(one_node(sandbox), LEVEL)
+
+
+def put(node, values, tag="a"):
+    """Writes the keys in one put, deletes those with the value None, and returns the last id."""
+    write(node, *({"key": key, "tags": [tag], **({"delete": True} if value is None else {"data": str(value)})}
+                  for key, value in values.items()))
+    return status(node)["last_id"]
+
+
+def numbers(count, value=0):
+    return {"k%d" % number: value for number in range(count)}
+
+
+def command(node, *words):
+    return execute(CHANGEAGENT, "-e", node.places()["api"], *words)
+
+
+def has_change(node, name, change):
+    return command(node, "rollout", str(change), "--consumers", name).returncode == 0
+
+
+def findings(node, name):
+    """The kinds of the findings of `doctor` that name the consumer."""
+    lines = command(node, "doctor", "-o", "ndjson").stdout.splitlines()
+    return {json.loads(line)["kind"] for line in lines if name in line}
+
+
+def save(sandbox, node):
+    saved = os.path.join(sandbox.dir, "backup")
+    check(backup(node, saved)[0] == 0, "the backup has failed")
+    return saved
+
+
+def test_follow_resumes_half_a_copy_at_another_gateway_and_tools_know_it(sandbox):
+    node = ready_node(sandbox)
+    first, second = (Gateway(sandbox, [node], name=name) for name in ("first", "second"))
+    model = numbers(2500)
+    for start in range(0, 2500, 500):
+        last = put(node, dict(list(model.items())[start:start + 500]))
+    trim_with_noise(node, last)
+    copy = Follower("tag=a&current=true&consumer=shop.copy").connect(first).until("change", 1200)
+    same(incomplete_names(node), {"shop.copy"})
+    copy.acknowledge(first)
+    same(findings(node, "shop.copy"), {"consumer_incomplete"})
+    check(not has_change(node, "shop.copy", 1), "rollout counts half a copy")
+
+    changed = {"k0": 1, "k1": None, "k2000": 1, "k2001": None, "new": 1}
+    last = put(node, changed)
+    copy.connect(second).until("change", 1298).acknowledge(second)
+    same(incomplete_names(node), {"shop.copy"})  # it has all unchanged values, but lacks k2000
+    copy.catch_up(first).acknowledge(first)
+    same(copy.state, {key: value for key, value in (model | changed).items() if value is not None})
+    same((copy.resets, len(copy.changes), findings(node, "shop.copy")), (1, 2503, set()))
+    check(has_change(node, "shop.copy", last), "rollout misses the complete copy")
+    check(has_change(node, "shop.copy", put(node, {"other": 1}, "b")), "rollout waits for a change of other tags")
+
+    older, last = copy.id, put(node, {"k5": 2, "k6": 2})
+    check(not has_change(node, "shop.copy", last), "rollout counts a change that was not acknowledged")
+    copy.until("live").acknowledge(second)
+    same((copy.state["k5"], copy.state["k6"], places(node)["shop.copy"][0]), (2, 2, last))
+    Follower(copy.path.partition("?")[2], last_id=older).connect(first)
+    check(not has_change(node, "shop.copy", last), "rollout counts a copy that has restarted with older data")
+
+
+def test_follow_resets_a_copy_and_stops_a_worker_only_if_a_trim_concerns_it(sandbox):
+    node = ready_node(sandbox)
+    gateway = Gateway(sandbox, [node])
+    last = put(node, numbers(4))
+    copy, half = Follower("tag=a&current=true").catch_up(gateway), Follower("tag=a&current=true")
+    half.connect(gateway).until("change", 2)
+    worker = Follower("tag=a&consumer=mail").catch_up(gateway)
+    worker.acknowledge(gateway)
+    trim_with_noise(node, last + 5)
+    same((copy.catch_up(gateway).resets, worker.catch_up(gateway).ids()), (1, [1, 2, 3, 4]))
+
+    trim_with_noise(node, put(node, {"k0": None, "k3": 1}))
+    for each in (copy, half):
+        same((each.catch_up(gateway).resets, each.state), (2, {"k1": 0, "k2": 0, "k3": 1}))
+    for each in (worker, Follower("tag=a&consumer=mail&oldest=true")):
+        error = each.fails(gateway, 410)
+        check(error["code"] == "E_TRUNCATED" and "DELETE /consumers/NAME" in error["error"], error)
+    check(findings(node, "mail"), "doctor does not name the worker")
+    call(gateway, "DELETE", "/consumers/mail")
+    last = put(node, {"k1": 1})
+    same(Follower("tag=a&consumer=mail&oldest=true").catch_up(gateway).ids(), [last])
+
+    same(Follower("tag=a&tag=b&current=true", last_id=copy.id).catch_up(gateway).resets, 1)
+    same(len(Follower("tag=a&tag=noise&consumer=mail").catch_up(gateway).warnings), 1)
+
+
+def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
+    node = ready_node(sandbox)
+    gateway = Gateway(sandbox, [node])
+    put(node, numbers(4))
+    exact, ahead, half = (Follower("tag=a&current=true") for _ in range(3))
+    workers = {name: Follower("tag=a&consumer=" + name) for name in ("careful", "hasty", "stopped")}
+    for each in (exact, ahead, *workers.values()):
+        each.catch_up(gateway)
+    for worker in workers.values():
+        worker.acknowledge(gateway)
+    half.connect(gateway).until("change", 2)
+    saved = save(sandbox, node)
+    put(node, {"k0": "1"})
+    ahead.until("live")
+    workers["hasty"].until("live")
+    restore_in_place(sandbox, node, saved)
+    last = put(node, {"k1": 2})
+
+    ahead.until(None)
+    for each, resets in ((exact, 1), (ahead, 2), (half, 2)):
+        same((each.catch_up(gateway).resets, each.state), (resets, numbers(4) | {"k1": 2}))
+    same(workers["hasty"].acknowledge(gateway, 410)["code"], "E_HISTORY")
+    error = workers["hasty"].fails(gateway, 410)
+    same((error["code"], error["forkId"]), ("E_HISTORY", 4))
+    same((workers["careful"].catch_up(gateway).ids(), workers["careful"].warnings), ([1, 2, 3, 4, last], []))
+    restarted = Follower("tag=a&consumer=stopped").catch_up(gateway)
+    restarted.acknowledge(gateway)
+    check(restarted.ids() == [last] and "before a restore" in restarted.warnings[0], restarted.warnings)
+    same([name for name in workers if "consumer_before_fork" in findings(node, name)], ["hasty", "stopped"])
+
+
+def test_follow_without_a_name_writes_nothing_and_can_send_exact_bytes(sandbox):
+    node = ready_node(sandbox)
+    gateway = Gateway(sandbox, [node])
+    values = [b' {\r\n"a": "\\n \xc3\xa4"}\n', b"[1]", b"text\n", b"\xff", b""]
+
+    def write_values():
+        write(node, *({"key": "k%d" % number, "tags": ["a"], "data": value} for number, value in enumerate(values)))
+    write_values()
+    before = status(node)["applied_index"]
+    copy = Follower("tag=a&current=true&exact=true").catch_up(gateway).catch_up(gateway)
+    plain = Follower("tag=a&current=true").catch_up(gateway)
+    same(status(node)["applied_index"], before)
+    for _ in range(3):  # these come from the gateway's buffer
+        write_values()
+        copy.until("live")
+    same([change["data_text"].encode() if "data_text" in change else base64.b64decode(change["data_base64"])
+          for change in copy.changes], values * 4)
+    same((plain.until("change", 15).state["k0"], places(node)), ({"a": "\n \xe4"}, {}))
+
+
+def test_follow_keeps_tenants_apart_whatever_their_ids_say(sandbox):
+    node = ready_node(sandbox)
+    (a, a_line), (b, b_line) = (new_token(name, "--read", name, "--report-as", name, "--limit", "consumers=2")
+                                for name in "ab")
+    gateway = Gateway(sandbox, [node], "--read-threads", "2", *token_flags(sandbox, a_line, b_line))
+    put(node, {"a": 1})
+    put(node, {"b": 1}, "b")
+    own = Follower("current=true&consumer=a.1", a).catch_up(gateway)
+    same(own.state, {"a": 1})
+    cursor, digest, _, _ = own.id.split("~")
+    kind, cluster, history, _, log_hash = cursor.split(".")
+    same(log_hash, "0" * 64)
+
+    def forge(position, known, history=history, cluster=cluster):
+        return "%s.%s.%s.%d.%s~%s~0~%d" % (kind, cluster, history, position, log_hash, digest, known)
+    far, other = 2 ** 62, "1" * 16
+    for wrong in (forge(far, 0), forge(1, far), forge(far, far, other), forge(1, 2 ** 64 - 1, other)):
+        same(Follower("current=true", a, wrong).catch_up(gateway).resets, 1)
+        Follower("consumer=a.2", a, wrong).fails(gateway, 410)
+        Follower("current=true&consumer=a.1", a, wrong).acknowledge(gateway, 410)
+        # A reader that waited for the forged position would now reply with 503.
+        for _ in range(4):
+            gateway.json("GET", "/changes?linearizable=1", None, b)
+            gateway.json("GET", "/changes", None, b)
+    Follower("current=true", a, forge(1, 1, cluster="1" * 32)).fails(gateway, 410)
+    for query, last_id, code in (("current=true&tag=b", "", 403), ("consumer=b.1", "", 403), ("tag=a", "", 400),
+                                 ("current=true", cursor, 400), ("current=true&since=1", "", 400),
+                                 ("consumer=a.1&since=1&oldest=true", "", 400), ("consumer=a.%21", "", 400)):
+        Follower(query, a, last_id).fails(gateway, code)
+    for last_id in ("", own.id):
+        Follower("consumer=a.1", a, last_id).acknowledge(gateway, 409)
+
+    Follower("consumer=b.1", b).catch_up(gateway)
+    report(node, "a.foreign", position=1, follows=bytes(8) + b"b\0")
+    Follower("consumer=a.3", a).fails(gateway, 429)
+    own.acknowledge(gateway)
+    same([(row["name"], row["state"]) for row in call(gateway, "GET", "/consumers", None, a)["consumers"]],
+         [("a.1", "has")])
+
+
+def test_follow_lets_no_other_origin_create_a_consumer(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    Follower("consumer=mail", {"Sec-Fetch-Site": "cross-site"}).fails(gateway, 403)
+    Follower("current=true").fails(gateway, 400)
+    same(places(node), {})
