@@ -121,6 +121,8 @@ static void take_reply(struct key_sets *sets, CURL *curl, CURLcode code)
         snprintf(set->error, sizeof set->error, "the key set is larger than 1 MiB");
     else if (code == CURLE_OK)
         snprintf(set->error, sizeof set->error, "the server replied with status %ld", status);
+    else if (set->error[0] == '\0')
+        snprintf(set->error, sizeof set->error, "%s", curl_easy_strerror(code));
     finish(set, code == CURLE_OK && status == HTTP_OK ? NULL : set->error);
     if (set->misses_key && set->miss_due_ms <= clock_now_ms()) {
         set->misses_key = false;

@@ -11,7 +11,7 @@ enum { VERIFIED_MAX = 65536, PERIOD_US = 100000, WASTED_MAX_US = 20000 };
 /* A token that a certain key has signed. That stays true whatever happens to the token file. */
 struct verified {
     struct hash_link link;
-    uint8_t hash[HASH_SIZE];
+    uint8_t hash[HASH_SIZE], key[HASH_SIZE];
     uint64_t until_ms;
 };
 
@@ -32,48 +32,23 @@ static void forget(struct hash_table *table, uint64_t now_ms)
     }
 }
 
-/* Once invalid signatures have used up their share of a period, an address that has sent one of
- * them gets no further verification in that period. */
-static bool verify(struct http_request *request, const struct jwt *jwt, const json_t *key)
-{
-    struct forgeries *forgeries = &request->gateway->forgeries;
-    uint64_t period = clock_now_us() / PERIOD_US;
-    if (forgeries->period != period)
-        *forgeries = (struct forgeries){.period = period};
-    bool *is_sender =
-        &forgeries->senders[client_id_of_address(request->connection) % FORGERY_SENDERS];
-    if (*is_sender && forgeries->wasted_us >= WASTED_MAX_US) {
-        http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_LIMIT,
-                         "too many tokens with an invalid signature come from this address; try "
-                         "again later");
-        return false;
-    }
-    uint64_t start_us = clock_thread_us();
-    if (jwt_is_signed(jwt, key))
-        return true;
-    forgeries->wasted_us += clock_thread_us() - start_us;
-    *is_sender = true;
-    return deny(request, NOT_ACCEPTED);
-}
-
-static bool verify_once(struct http_request *request, struct span token, const struct jwt *jwt,
-                        const json_t *key)
+/* `known` is the table's entry for `hash`, or NULL. */
+static bool verify_once(struct http_request *request, const struct jwt *jwt, const json_t *key,
+                        const uint8_t hash[HASH_SIZE], struct verified *known)
 {
     struct hash_table *table = &request->gateway->verified;
-    struct verified entry = {.until_ms = request->grant.until_ms};
-    struct hash_state state;
-    hash_begin(&state);
-    hash_add(&state, SPAN(request->grant.key, HASH_SIZE));
-    hash_add(&state, token);
-    hash_end(&state, entry.hash);
-    if (hash_table_find(table, SPAN(entry.hash, HASH_SIZE)) != NULL)
+    if (known != NULL && memcmp(known->key, request->grant.key, HASH_SIZE) == 0)
         return true;
-    if (!verify(request, jwt, key))
-        return false;
-    forget(table, clock_now_ms());
-    struct verified *kept = bytes_zeroed(1, sizeof *kept);
-    *kept = entry;
-    hash_table_add(table, &kept->link, SPAN(kept->hash, HASH_SIZE), kept);
+    if (!jwt_is_signed(jwt, key))
+        return deny(request, NOT_ACCEPTED);
+    if (known == NULL) {
+        forget(table, clock_now_ms());
+        known = bytes_zeroed(1, sizeof *known);
+        known->until_ms = request->grant.until_ms;
+        memcpy(known->hash, hash, HASH_SIZE);
+        hash_table_add(table, &known->link, SPAN(known->hash, HASH_SIZE), known);
+    }
+    memcpy(known->key, request->grant.key, HASH_SIZE);
     return true;
 }
 
@@ -87,9 +62,10 @@ static json_t *find_key(struct http_request *request, const struct jwt *jwt)
         jwt_key_digest(key, request->grant.key);
         return json_incref(key);
     }
-    if (template != NULL)
+    bool misses_key = template != NULL && jwt_needs_new_key(jwt, template->keys);
+    if (misses_key)
         template->misses_key = true;
-    if (template != NULL && (template->keys == NULL || template->can_fetch))
+    if (template != NULL && (template->keys == NULL || (misses_key && template->can_fetch)))
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
                          "the gateway has not yet read the issuer's keys; try again later");
     else
@@ -107,7 +83,11 @@ static void find_rights(struct http_request *request, const struct jwt *jwt)
         return;
     }
     request->rights = rights_acquire(tokens_find_signed(tokens, template, jwt->claims));
-    if (request->rights == NULL)
+    if (request->rights == NULL && tokens->active.count >= TOKENS_MAX)
+        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_BUSY,
+                         "tokens with %d names were used in the last minute; try again later",
+                         TOKENS_MAX);
+    else if (request->rights == NULL)
         deny(request, "the token lacks a claim that its permissions need, or it is too long");
 }
 
@@ -124,7 +104,8 @@ static void set_writer(struct http_request *request, const struct jwt *jwt)
     free(subject);
 }
 
-void signed_tokens_check(struct http_request *request, struct span token)
+static void identify(struct http_request *request, struct span token, const uint8_t hash[HASH_SIZE],
+                     struct verified *known)
 {
     pthread_mutex_t *lock = &request->gateway->tokens_lock;
     uint64_t wall_ms = clock_wall_ns(NULL) / 1000000;
@@ -138,13 +119,39 @@ void signed_tokens_check(struct http_request *request, struct span token)
     pthread_mutex_lock(lock);
     json_auto_t *key = find_key(request, &jwt);
     pthread_mutex_unlock(lock);
-    if (key == NULL || !verify_once(request, token, &jwt, key))
+    if (key == NULL || !verify_once(request, &jwt, key, hash, known))
         return;
     pthread_mutex_lock(lock);
     find_rights(request, &jwt);
     pthread_mutex_unlock(lock);
     if (request->rights != NULL)
         set_writer(request, &jwt);
+}
+
+/* Once rejected tokens have used up their share of a period, an address that has sent one of them
+ * can use only tokens that are already verified, until the period ends. */
+void signed_tokens_check(struct http_request *request, struct span token)
+{
+    struct rejections *rejections = &request->gateway->rejections;
+    uint64_t period = clock_now_us() / PERIOD_US;
+    uint8_t hash[HASH_SIZE];
+    hash_span(token, hash);
+    struct verified *known = hash_table_find(&request->gateway->verified, SPAN(hash, HASH_SIZE));
+    if (rejections->period != period)
+        *rejections = (struct rejections){.period = period};
+    bool *is_sender =
+        &rejections->senders[client_id_of_address(request->connection) % REJECTION_SENDERS];
+    if (known == NULL && *is_sender && rejections->wasted_us >= WASTED_MAX_US) {
+        http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
+                         "too many invalid tokens come from this address; try again later");
+        return;
+    }
+    uint64_t start_us = clock_thread_us();
+    identify(request, token, hash, known);
+    if (request->rights != NULL)
+        return;
+    rejections->wasted_us += clock_thread_us() - start_us;
+    *is_sender = true;
 }
 
 void signed_tokens_close(struct gateway *gateway)

@@ -1,7 +1,7 @@
 /* signed_tokens.h - gives a request the permissions of its signed token (token_template.h).
  *
- * Each signature is verified once, and outside `tokens_lock`. Invalid signatures have a budget of
- * time, because they are verified in the thread that serves all requests. */
+ * Each signature is verified once, and outside `tokens_lock`. Rejected tokens have a budget of
+ * time, because they are checked in the thread that serves all requests. */
 #ifndef GATEWAY_SIGNED_TOKENS_H
 #define GATEWAY_SIGNED_TOKENS_H
 

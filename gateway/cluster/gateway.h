@@ -33,12 +33,12 @@ struct kept_rollouts {
     struct ca_error error;
 };
 
-enum { FORGERY_SENDERS = 4096 };
+enum { REJECTION_SENDERS = 4096 };
 
-/* What invalid signatures have cost in the current period (signed_tokens.h). */
-struct forgeries {
+/* What rejected tokens have cost in the current period (signed_tokens.h). */
+struct rejections {
     uint64_t period, wasted_us;
-    bool senders[FORGERY_SENDERS]; /* by the id of the address */
+    bool senders[REJECTION_SENDERS]; /* by the id of the address */
 };
 
 struct gateway {
@@ -66,7 +66,7 @@ struct gateway {
     struct cpu_activity activity; /* which tokens are active; protected by `tokens_lock` */
     /* Of signed tokens. Only the thread of libmicrohttpd uses the first two. */
     struct hash_table verified;
-    struct forgeries forgeries;
+    struct rejections rejections;
     _Atomic uint64_t key_sets_failed, key_set_age_s;
     struct gateway_counters counters;
     struct option_list cors_origins;

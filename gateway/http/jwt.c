@@ -185,6 +185,17 @@ json_t *jwt_find_key(const struct jwt *jwt, const json_t *keys)
     return count == 1 ? unnamed : NULL;
 }
 
+bool jwt_needs_new_key(const struct jwt *jwt, const json_t *keys)
+{
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        if (span_equal(text_of(json_array_get(keys, i), "kid"), text_of(jwt->header, "kid")))
+            return false;
+    for (size_t i = 0; i < COUNT_OF(algorithms); i++)
+        if (span_is(text_of(jwt->header, "alg"), algorithms[i].name))
+            return strcmp(algorithms[i].type, "oct") != 0;
+    return false;
+}
+
 void jwt_key_digest(const json_t *key, uint8_t digest[HASH_SIZE])
 {
     memcpy(digest, json_string_value(json_object_get(key, "digest")), HASH_SIZE);

@@ -34,6 +34,9 @@ json_t *jwt_read_keys(struct span text, bool is_public, const char **reason);
 /* Returns the only key that may have signed the token, borrowed from `keys`, or NULL. */
 json_t *jwt_find_key(const struct jwt *jwt, const json_t *keys);
 
+/* Returns true if the token needs a public key whose id is not in `keys`. */
+bool jwt_needs_new_key(const struct jwt *jwt, const json_t *keys);
+
 /* Identifies a key of jwt_read_keys by its content. */
 void jwt_key_digest(const json_t *key, uint8_t digest[HASH_SIZE]);
 

@@ -145,6 +145,8 @@ static const char *take_word(struct token_template *template, struct span word, 
         span_take_until(&name, ':');
         if (name.size == 0 || value.size == 0 || has_claim(template, name))
             return "write a claim as claim:NAME=VALUE, and give each name once";
+        if (name.data[0] == '/') /* the pointer /iss is the claim iss */
+            span_take_until(&name, '/');
         *is_bound |= !span_is(name, "iss") && !span_is(name, "aud");
         add_word(&template->claims, word);
     } else if (is_option(word, index, "jwks=") || is_option(word, index, "jwks_ca=")) {

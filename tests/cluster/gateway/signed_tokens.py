@@ -139,6 +139,17 @@ def test_the_first_matching_line_applies_and_claims_can_be_nested(sandbox):
         check(gateway.json("GET", "/token", None, headers)["name"] == name, name)
 
 
+def test_the_longest_name_owns_its_changes_and_sessions(sandbox):
+    issuer, tenant = Issuer(sandbox), "a" * 123
+    _, gateway, admin = start(sandbox, issuer.line(*TENANT, "--write-keys", "shop/{tenant}/"))
+    own, other = issuer.headers(tenant=tenant + "1"), issuer.headers(tenant=tenant + "2")
+    gateway.write({"tags": ["shop/%s1/x" % tenant]}, **own)
+    check("app/%s1" % tenant in json.dumps(gateway.json("GET", "/changes?since=0", None, admin)), "http-client")
+    session = gateway.json("PUT", "/v1/session/create", "{}", own)["ID"]
+    check(gateway.ask("PUT", "/v1/session/renew/" + session, None, other)[0] in (403, 404), "another tenant")
+    gateway.json("PUT", "/v1/session/renew/" + session, None, issuer.headers(100, tenant=tenant + "1"))
+
+
 def test_streams_and_polls_end_when_their_token_expires(sandbox):
     issuer = Issuer(sandbox)
     _, gateway, _ = start(sandbox, issuer.line(*TENANT))
@@ -209,6 +220,8 @@ def test_keys_at_a_url_rotate(sandbox):
         server.is_down = False
         wait_status(gateway, old, 200)
         stream, requests = open_stream(gateway, bearer(old)), server.requests
+        for header in ({"alg": "none", "kid": "1"}, {"alg": "HS256", "kid": "2"}, {"alg": "RS256"}):
+            check(status_of(gateway, issuer.token(tenant="a", header=header)) == 401, "no fetch can help %r" % header)
         issuer.publish(second)
         check(status_of(gateway, new) == 503, "a client must not take a new key for a wrong one")
         wait_status(gateway, new, 200)
