@@ -264,6 +264,8 @@ static bool fill_word(struct span word, size_t index, const json_t *claims, stru
         add_value(out, value, percent);
     }
     bytes_append_span(out, word);
+    if (is_consumer && claims != NULL && out->size - from > strlen("report_as=") + REPORT_AS_MAX)
+        is_left_out = true;
     if (is_left_out)
         out->size = from;
     return true;

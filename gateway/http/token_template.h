@@ -10,7 +10,7 @@
 
 #include "gateway/http/jwt.h"
 
-enum { TEMPLATES_MAX = 256, SIGNED_NAME_MAX = 128 };
+enum { TEMPLATES_MAX = 256, SIGNED_NAME_MAX = 128, REPORT_AS_MAX = 128 };
 
 struct token_template {
     struct bytes words;  /* all but jwks, jwks_ca and the claims; each is followed by a space */
