@@ -1,0 +1,108 @@
+package changeagent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const ackTimeMax = 5 * time.Second
+
+// acks tracks which events are processed, and stores the position of a named consumer.
+type acks struct {
+	client *Client
+	path   string
+	wake   chan struct{}
+
+	mutex            sync.Mutex
+	delivered, acked uint64 // numbers of events
+	newest           string // the id to store once all delivered changes are acknowledged
+	position         string // the id to store
+	isDue            bool
+}
+
+// begin numbers an event before the handler gets it.
+func (a *acks) begin(event *Event) {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	if event.Kind == Reset { // the earlier events belong to a copy that is discarded
+		a.acked, a.position, a.isDue = a.delivered, "", false
+	}
+	if event.Kind != Live {
+		a.delivered++
+		a.newest = event.ID
+	}
+	event.acks, event.number = a, a.delivered
+}
+
+func (a *acks) ack(event Event) {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	if event.number > a.acked {
+		a.acked, a.position, a.isDue = event.number, event.ID, true
+	}
+	if a.acked == a.delivered {
+		a.position = a.newest
+	}
+}
+
+// end records that an event was handled. A bare position is not worth a write to the log.
+func (a *acks) end(event Event, isProcessed bool) {
+	if isProcessed {
+		a.ack(event)
+	}
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	if a.newest = event.ID; a.acked == a.delivered {
+		a.position, a.isDue = event.ID, a.isDue || event.Kind != ""
+	}
+	if event.Kind == Live {
+		select {
+		case a.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// flush stores the position if that is due. It returns only an error that another attempt cannot cure.
+// It ignores the caller's context, because the last position is stored after that has ended.
+func (a *acks) flush() error {
+	a.mutex.Lock()
+	position, isDue := a.position, a.isDue
+	a.isDue = false
+	a.mutex.Unlock()
+	if !isDue {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), ackTimeMax)
+	defer cancel()
+	r := request{method: "PUT", path: a.path, header: http.Header{"Last-Event-Id": {position}}}
+	err := a.client.send(ctx, r, decodeInto(&struct{}{}))
+	if reply, ok := err.(*Error); err == nil || (ok && reply.Status == http.StatusForbidden) {
+		return err
+	}
+	a.client.warn(fmt.Sprint("the position was not stored: ", err))
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.isDue = a.position != ""
+	return nil
+}
+
+// run flushes at each Live event and once a second, until ctx ends.
+func (a *acks) run(ctx context.Context) error {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		case <-a.wake:
+		}
+		if err := a.flush(); err != nil {
+			return err
+		}
+	}
+}

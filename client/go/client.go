@@ -1,0 +1,177 @@
+// Package changeagent reads, writes and follows a changeagent cluster through its HTTP gateway.
+//
+// Every call retries temporary failures, at each gateway in turn, until its context ends.
+package changeagent
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	silenceMax      = 40 * time.Second // a gateway sends something at least every 15 s
+	messageBytesMax = 8 << 20          // 1 MiB of data, if JSON escapes every byte
+	unauthorizedMax = 6                // attempts in a row, each with a new call of Token
+)
+
+// A Client is safe for concurrent use. Do not change or copy it after its first use.
+type Client struct {
+	// URLs are those of the gateways, or of one load balancer.
+	URLs []string
+	// Token, if set, is called for each request, also concurrently. It should cache its result.
+	Token func(context.Context) (string, error)
+	// HTTP replaces http.DefaultClient. It must have no Timeout, which would end streams.
+	HTTP *http.Client
+	// Log receives warnings, and the reason for each retry. The default is the standard logger.
+	Log *log.Logger
+
+	turn atomic.Uint32 // selects the URL
+}
+
+type request struct {
+	method, path string
+	header       http.Header
+	body         []byte
+}
+
+// A reader consumes a successful reply.
+type reader func(http.Header, io.Reader) error
+
+func decodeInto(value any) reader {
+	return func(_ http.Header, body io.Reader) error {
+		return json.NewDecoder(io.LimitReader(body, messageBytesMax)).Decode(value)
+	}
+}
+
+// A watchedBody runs its timer only while it waits for the network, so a slow handler causes no timeout.
+type watchedBody struct {
+	io.Reader
+	timer *time.Timer
+}
+
+func (w watchedBody) Read(to []byte) (int, error) {
+	w.timer.Reset(silenceMax)
+	defer w.timer.Stop()
+	return w.Reader.Read(to)
+}
+
+func (c *Client) warn(text any) {
+	logger := c.Log
+	if logger == nil {
+		logger = log.Default()
+	}
+	logger.Print("changeagent: ", text)
+}
+
+func (c *Client) prepare(ctx context.Context, r request) (*http.Request, error) {
+	if len(c.URLs) == 0 {
+		return nil, permanent{errors.New("changeagent: Client.URLs is empty; add the URL of a gateway")}
+	}
+	base := strings.TrimSuffix(c.URLs[c.turn.Load()%uint32(len(c.URLs))], "/")
+	prepared, err := http.NewRequestWithContext(ctx, r.method, base+r.path, bytes.NewReader(r.body))
+	if err != nil || (prepared.URL.Scheme != "http" && prepared.URL.Scheme != "https") {
+		return nil, permanent{fmt.Errorf("changeagent: %q is not a URL such as https://HOST:7680", base)}
+	}
+	if r.header.Get("Idempotency-Key") != "" {
+		// net/http must not repeat a write by itself, which would hide an attempt with an unknown outcome.
+		prepared.Body, prepared.GetBody = io.NopCloser(bytes.NewReader(r.body)), nil
+	}
+	for name, values := range r.header {
+		prepared.Header[name] = values
+	}
+	if c.Token != nil {
+		token, err := c.Token(ctx)
+		if err != nil {
+			return nil, unsent{fmt.Errorf("cannot get a token: %w", err)}
+		}
+		prepared.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+	}
+	return prepared, nil
+}
+
+// send makes one attempt, which it abandons if the gateway is silent.
+func (c *Client) send(ctx context.Context, r request, read reader) error {
+	attempt, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timer := time.AfterFunc(silenceMax, cancel)
+	defer timer.Stop()
+	err := c.exchange(attempt, r, timer, read)
+	if ctx.Err() == nil && attempt.Err() != nil && errors.Is(err, context.Canceled) {
+		return fmt.Errorf("no reply for %v", silenceMax)
+	}
+	return err
+}
+
+func (c *Client) exchange(ctx context.Context, r request, timer *time.Timer, read reader) error {
+	prepared, err := c.prepare(ctx, r)
+	if err != nil {
+		return err
+	}
+	client := c.HTTP
+	if client == nil {
+		client = http.DefaultClient
+	}
+	reply, err := client.Do(prepared)
+	if err != nil {
+		return err
+	}
+	defer reply.Body.Close()
+	if reply.StatusCode != http.StatusOK {
+		return errorOf(reply)
+	}
+	return read(reply.Header, watchedBody{reply.Body, timer})
+}
+
+// pause returns a random time, which doubles with each failure up to 6.4 s. The jitter comes from
+// the clock, because math/rand has the same seed in all processes before Go 1.20.
+func pause(failures int) time.Duration {
+	if failures > 6 {
+		failures = 6
+	}
+	half := 50 * time.Millisecond << failures
+	return half + half*time.Duration(time.Now().UnixMicro()%1000)/1000
+}
+
+// retry repeats an attempt until it succeeds, fails permanently, or ctx ends.
+func (c *Client) retry(ctx context.Context, attempt func() error) error {
+	for failures, unauthorized := 0, 0; ctx.Err() == nil; failures++ {
+		turn := c.turn.Load()
+		err := attempt()
+		if stop, ok := err.(permanent); ok {
+			return stop.error
+		}
+		reply, isReply := err.(*Error)
+		if unauthorized++; !isReply || reply.Status != http.StatusUnauthorized {
+			unauthorized = 0
+		}
+		if err == nil || unauthorized == unauthorizedMax || (isReply && !reply.isTemporary()) {
+			return err
+		}
+		if err == errInterrupted {
+			failures = 0
+		} else if ctx.Err() == nil {
+			c.warn(fmt.Sprint("trying again: ", err))
+		}
+		wait := pause(failures)
+		if isReply {
+			wait += reply.retryAfter
+		}
+		c.turn.CompareAndSwap(turn, turn+1)
+		timer := time.NewTimer(wait)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,186 @@
+package changeagent
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// Options select a stream. At least one of Current and Consumer must be set.
+type Options struct {
+	// Tags selects the changes that have any of these. By default, they are those of the token.
+	Tags []string
+	// Current asks for a copy: a Reset, the current values, and then the log.
+	Current bool
+	// Consumer is the name under which the cluster stores the position. Without Current, the
+	// stream is that of a worker, which resumes there, and gets every change or ErrGone.
+	Consumer string
+	// Since and Oldest start a worker that has no stored position: after the change with this id, or
+	// at the oldest retained change. By default, it starts at change 1.
+	Since  uint64
+	Oldest bool
+	// After is the ID of the last event that you have stored. It overrides any other position.
+	After string
+	// ManualAck lets the stored position pass a change only after Event.Ack.
+	ManualAck bool
+}
+
+// A Kind says what an event means.
+type Kind string
+
+const (
+	Changed Kind = "change" // the event has a change
+	Reset   Kind = "reset"  // discard the copy; the current values follow
+	Live    Kind = "live"   // the changes up to here end with a whole put, and were the newest
+)
+
+// An Event is an item of a stream.
+type Event struct {
+	Kind   Kind
+	ID     string // opaque; store it with the effect of the event, and pass it as Options.After
+	Change Change // for Changed
+	Stale  bool   // for Live: the node may lag
+
+	acks   *acks
+	number uint64 // counts the changes and resets up to this event
+}
+
+// Ack marks this event and all earlier ones as processed. Any goroutine may call it while Follow runs.
+// It is needed only with Options.ManualAck.
+func (e Event) Ack() {
+	if e.acks != nil {
+		e.acks.ack(e)
+	}
+}
+
+func (o Options) path() string {
+	query := url.Values{"tag": o.Tags, "exact": {"true"}}
+	if o.Current {
+		query.Set("current", "true")
+	}
+	if o.Consumer != "" {
+		query.Set("consumer", o.Consumer)
+	}
+	if o.Since != 0 {
+		query.Set("since", strconv.FormatUint(o.Since, 10))
+	}
+	if o.Oldest {
+		query.Set("oldest", "true")
+	}
+	return "/follow?" + query.Encode()
+}
+
+type follower struct {
+	client  *Client
+	options Options // After is the position in memory
+	handle  func(Event) error
+	acks    *acks
+}
+
+// deliver passes one event of the gateway to the handler. An event without data only has a position.
+func (f *follower) deliver(event Event, data []byte) (err error) {
+	switch {
+	case len(data) == 0:
+		event.Kind = ""
+	case event.Kind == Changed:
+		var change received
+		err = json.Unmarshal(data, &change)
+		event.Change = change.change()
+	case event.Kind == Live:
+		var live struct{ Stale bool }
+		err = json.Unmarshal(data, &live)
+		event.Stale = live.Stale
+	case event.Kind != Reset:
+		event.Kind = "" // of a later gateway
+	}
+	if err != nil {
+		return fmt.Errorf("changeagent: the gateway sent an invalid event: %w", err)
+	}
+	if event.Kind != "" {
+		f.acks.begin(&event)
+		if err := f.handle(event); err != nil {
+			return err
+		}
+	}
+	f.acks.end(event, !f.options.ManualAck)
+	f.options.After = event.ID
+	return nil
+}
+
+// read delivers the events of one connection, and never returns nil.
+func (f *follower) read(ctx context.Context, body io.Reader, onFirst func()) error {
+	lines := bufio.NewScanner(body)
+	lines.Buffer(make([]byte, 1<<16), messageBytesMax)
+	event, data, ended := Event{Kind: Changed}, []byte(nil), io.ErrUnexpectedEOF
+	for ctx.Err() == nil && lines.Scan() {
+		switch field, value, _ := bytes.Cut(lines.Bytes(), []byte(": ")); string(field) {
+		case "event":
+			event.Kind = Kind(value)
+		case "id":
+			event.ID = string(value)
+		case "data":
+			data = append(data, value...)
+		}
+		if len(lines.Bytes()) > 0 {
+			continue
+		}
+		if event.Kind == "warning" {
+			f.client.warn(string(data))
+		} else if event.ID != "" {
+			if err := f.deliver(event, data); err != nil {
+				return permanent{err}
+			}
+			if ended != errInterrupted {
+				ended = errInterrupted
+				onFirst()
+			}
+		}
+		event, data = Event{Kind: Changed}, data[:0]
+	}
+	if ended != errInterrupted && lines.Err() != nil {
+		return lines.Err()
+	}
+	return ended
+}
+
+// connect follows one stream to its end. Acknowledgments are sent only between its first event and
+// its end, so that none from before a reset can overwrite the gateway's mark of an incomplete copy.
+func (f *follower) connect(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var rejected chan error
+	r := request{method: "GET", path: f.options.path(), header: http.Header{"Last-Event-Id": {f.options.After}}}
+	err := f.client.send(ctx, r, func(_ http.Header, body io.Reader) error {
+		return f.read(ctx, body, func() {
+			if f.options.Consumer != "" {
+				rejected = make(chan error, 1)
+				go func() { rejected <- f.acks.run(ctx); cancel() }()
+			}
+		})
+	})
+	if cancel(); rejected != nil {
+		if rejection := <-rejected; rejection != nil && err == errInterrupted {
+			return rejection
+		}
+	}
+	return err
+}
+
+// Follow calls handle for each event, in order, until ctx ends, handle fails, or the gateway rejects
+// the stream permanently. It returns that error, and never nil.
+//
+// An event counts as processed when handle returns nil. A named consumer stores its position about
+// once a second and before Follow returns, so after a crash a worker receives some changes again.
+func (c *Client) Follow(ctx context.Context, options Options, handle func(Event) error) error {
+	f := follower{c, options, handle, &acks{client: c, path: options.path(), wake: make(chan struct{}, 1)}}
+	if options.Consumer != "" {
+		defer f.acks.flush()
+	}
+	return c.retry(ctx, func() error { return f.connect(ctx) })
+}

@@ -1,0 +1,157 @@
+package changeagent
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// Absent is the cursor for PutIfKey of a key that must not exist.
+const Absent = "0"
+
+// The cluster recognizes a repeated write only for a limited time.
+const writeTimeMax = 10 * time.Minute
+
+// A Change is an entry of the log. The cluster sets ID and UnixNano.
+type Change struct {
+	ID          uint64            `json:"_id,omitempty"`
+	UnixNano    int64             `json:"_ts,omitempty"`
+	Type        uint64            `json:"type,omitempty"`
+	Key         string            `json:"key,omitempty"`
+	Delete      bool              `json:"delete,omitempty"`
+	Tags        []string          `json:"tags,omitempty"`
+	Headers     map[string]string `json:"headers,omitempty"`
+	ContentType string            `json:"ctype,omitempty"`
+	Data        []byte            `json:"data_base64,omitempty"`
+}
+
+// A received change has its data in one of three fields.
+type received struct {
+	Change
+	JSON json.RawMessage `json:"data"`
+	Text string          `json:"data_text"`
+}
+
+func (r *received) change() Change {
+	if r.JSON != nil {
+		r.Data = r.JSON
+	} else if r.Text != "" {
+		r.Data = []byte(r.Text)
+	}
+	return r.Change
+}
+
+// A Result describes a write that has succeeded.
+type Result struct {
+	ID     uint64 `json:"_id"`    // of the first change
+	LastID uint64 `json:"lastId"` // of the last change
+	Cursor string `json:"cursor"` // of the last change, for a condition
+}
+
+// Get returns the current value of a key, and a cursor for PutIfKey. It sees every write that was
+// acknowledged before the call. If the key does not exist, it returns Absent and ErrNotFound.
+func (c *Client) Get(ctx context.Context, key string) (change Change, cursor string, err error) {
+	r := request{method: "GET", path: "/value?linearizable=1&key=" + url.QueryEscape(key)}
+	var value received
+	err = c.retry(ctx, func() error {
+		return c.send(ctx, r, func(header http.Header, body io.Reader) error {
+			cursor = header.Get("Changeagent-Cursor")
+			return decodeInto(&value)(header, body)
+		})
+	})
+	if errors.Is(err, ErrNotFound) {
+		cursor = Absent
+	}
+	return value.change(), cursor, err
+}
+
+// PrefixCursor returns a cursor for PutIfPrefix. Call it before you read the keys.
+func (c *Client) PrefixCursor(ctx context.Context, prefix string) (string, error) {
+	r := request{method: "GET", path: "/keys?linearizable=1&limit=1&prefix=" + url.QueryEscape(prefix)}
+	var page struct{ Cursor string }
+	err := c.retry(ctx, func() error { return c.send(ctx, r, decodeInto(&page)) })
+	return page.Cursor, err
+}
+
+// mayHaveWritten reports whether an attempt that failed with err can have taken effect.
+func mayHaveWritten(err error) bool {
+	switch err := err.(type) {
+	case nil, permanent, unsent:
+		return false
+	case *Error:
+		return err.Outcome == "open" || (err.Outcome == "" && err.Status >= 500)
+	}
+	return true
+}
+
+func (c *Client) write(ctx context.Context, r request, contentType string) (result Result, err error) {
+	var key [16]byte
+	if _, err := rand.Read(key[:]); err != nil {
+		return result, err
+	}
+	r.header = http.Header{"Idempotency-Key": {hex.EncodeToString(key[:])}}
+	if contentType != "" {
+		r.header.Set("Content-Type", contentType)
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeMax)
+	defer cancel()
+	isOpen := false
+	err = c.retry(ctx, func() error {
+		err := c.send(ctx, r, decodeInto(&result))
+		isOpen = isOpen || mayHaveWritten(err)
+		return err
+	})
+	if reply, ok := err.(*Error); err != nil && isOpen && !(ok && reply.Outcome == "final") {
+		err = unknown{err}
+	}
+	return result, err
+}
+
+func (c *Client) post(ctx context.Context, path string, changes []Change) (Result, error) {
+	type sent struct {
+		Change
+		Text *string `json:"data_text,omitempty"` // the gateway would store {} as the data {}
+	}
+	list := make([]sent, len(changes))
+	for i, change := range changes {
+		if list[i].Change = change; len(change.Data) == 0 {
+			list[i].Text = new(string)
+		}
+	}
+	body, err := json.Marshal(map[string]any{"changes": list})
+	if err != nil {
+		return Result{}, err
+	}
+	return c.write(ctx, request{method: "POST", path: path, body: body}, "application/json")
+}
+
+// Put writes the changes atomically and at most once. It tries for up to ten minutes. If it fails,
+// nothing was written, unless the error is ErrUnknownOutcome.
+func (c *Client) Put(ctx context.Context, changes ...Change) (Result, error) {
+	return c.post(ctx, "/changes", changes)
+}
+
+// PutIfPrefix is like Put, but fails with ErrConflict if a key under the prefix has changed after the cursor.
+func (c *Client) PutIfPrefix(ctx context.Context, prefix, cursor string, changes ...Change) (Result, error) {
+	return c.post(ctx, "/changes?if-prefix="+url.QueryEscape(prefix+"="+cursor), changes)
+}
+
+// PutIfKey is like Put, but fails with ErrConflict unless the cursor is that of the newest change of
+// the key. The change cannot have Headers or a Type.
+func (c *Client) PutIfKey(ctx context.Context, cursor string, change Change) (Result, error) {
+	if change.Key == "" || len(change.Headers) > 0 || change.Type != 0 {
+		return Result{}, errors.New("changeagent: PutIfKey needs a Key, and takes no Headers or Type; see PutIfPrefix")
+	}
+	query := url.Values{"if-key": {cursor}, "tag": change.Tags}
+	r := request{method: "PUT", path: "/keys/" + url.PathEscape(change.Key) + "?" + query.Encode(), body: change.Data}
+	if change.Delete {
+		r.method, r.body = "DELETE", nil
+	}
+	return c.write(ctx, r, change.ContentType)
+}
