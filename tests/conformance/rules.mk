@@ -21,12 +21,14 @@ conformance-long: all $(OUT)/tests/conformance/driver $(OUT)/tests/cluster/clock
 client-examples: all node-library
 	@tests/conformance/examples $(FROM)
 
-# make node-library   Build the Node library into build/node/.
+# make node-library   Build the Node library into build/node/, and the browser module into build/browser/.
 .PHONY: node-library conformance
-node-library: build/node/index.js
+node-library: build/node/index.js build/browser/changeagent.js
 build/node/index.js: package-lock.json client/node/tsconfig.json $(wildcard client/node/src/*)
 	@[ node_modules/.package-lock.json -nt package-lock.json ] || $(NPM_CI)
 	@node_modules/.bin/tsc -p client/node
+build/browser/changeagent.js: $(wildcard client/browser/*) client/node/tsconfig.json | build/node/index.js
+	@node_modules/.bin/tsc -p client/browser
 
 # make node-tools     Install the npm packages for tests and lint into tests/node_modules/.
 NPM_CI := npm ci --ignore-scripts --no-audit --no-fund --silent
