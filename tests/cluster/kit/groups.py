@@ -22,6 +22,7 @@ FILES = {
         raft/discovery access/revocation checkpoints/records clients/consumer_places storage/restoring storage/offline
         cli/data_files access/limits access/garbage access/validators raft/clocks cli/flags cli/newcomer cli/importing
         storage/restore_steps storage/load_puts access/tenant_stream outbox/tables_seeded
+        clients/http_faults clients/go_package
     """.split(),
     "timed": """
         raft/catchup checkpoints/consumers raft/large storage/damage raft/membership raft/kills raft/pauses
