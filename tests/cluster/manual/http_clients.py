@@ -1,0 +1,85 @@
+"""Runs docs/go.md and docs/browser.md as they are printed, in a network of their own."""
+import contextlib
+import os
+import signal
+import socket
+
+from kit.commands import execute
+from kit.files import directory_in, text_of, write_file
+from kit.harness import PATIENCE_S, ROOT, check, tool, wait_for
+from kit.http_clients import Browser, go_environment, isolate_for_browser
+from kit.machine import isolate, need_program
+from kit.manual import blocks
+
+LOGIN = 'export const userOf = () => ({id: "ann", tenant: "acme"});'
+OBSERVER = """<script>
+new MutationObserver(() => console.log(`<<${[...document.querySelectorAll("td")].map(cell => cell.textContent)}>>`))
+  .observe(document.querySelector("table"), {childList: true});
+</script>"""
+
+
+class Terminal(contextlib.AbstractContextManager):
+    """Runs shell commands in one directory, beside a node at the default address."""
+
+    def __init__(self, sandbox, environment):
+        self.sandbox, self.shells = sandbox, []
+        self.home, self.output = directory_in(sandbox, "home"), os.path.join(sandbox.dir, "output")
+        self.environment = dict(environment, PATH=tool.BIN + ":" + os.environ["PATH"])
+
+    def __enter__(self):
+        self.run('changeagentd --data ../node 2>../node.log &\nchangeagent head --linearizable')
+        return self
+
+    def __exit__(self, *_):
+        for shell in self.shells:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+
+    def start(self, code):
+        self.shells.append(self.sandbox.run(
+            ["bash", "-e", "-o", "pipefail", "-c", code.replace("/srv/changeagent", '"$ROOT"')], cwd=self.home,
+            env=dict(self.environment, ROOT=ROOT), stdout=self.output, stderr=self.output, start_new_session=True))
+        return self.shells[-1]
+
+    def run(self, code):
+        check(self.start(code).wait(PATIENCE_S) == 0, text_of(self.output))
+
+    def run_until(self, code, text):
+        shell = self.start(code)
+        wait_for(text, lambda: check(shell.poll() is None, text_of(self.output)) or text in text_of(self.output))
+
+
+def is_listening(port):
+    with socket.socket() as line:
+        return line.connect_ex(("127.0.0.1", port)) == 0
+
+
+def test_the_page_for_go_and_java_leads_to_workers(sandbox):
+    need_program("java")
+    isolate()
+    install, start, java = blocks("docs/go.md", "sh")
+    with Terminal(sandbox, go_environment(CGO_ENABLED="0")) as terminal:
+        terminal.run(install)
+        main = write_file(terminal.home + "/main.go", *blocks("docs/go.md", "go"))
+        check(not execute("gofmt", "-l", main, code=0).stdout, "run gofmt on the sample")
+        terminal.run("go doc -all changeagent | grep PutIfKey")
+        terminal.run_until(start, "ship a lamp")
+        terminal.run_until(java, '"data_text":"a lamp"')
+
+
+def test_the_page_for_browsers_leads_to_a_live_table(sandbox):
+    isolate_for_browser()
+    trust, put = blocks("docs/browser.md", "sh")
+    with Terminal(sandbox, os.environ) as terminal:
+        os.symlink(ROOT, directory_in(sandbox, "home/node_modules") + "/changeagent")
+        write_file(terminal.home + "/login.mjs", LOGIN)
+        write_file(terminal.home + "/backend.mjs", *blocks("docs/browser.md", "js"))
+        write_file(terminal.home + "/index.html", blocks("docs/browser.md", "html")[0] + OBSERVER)
+        terminal.run(trust)
+        terminal.start("node backend.mjs")
+        wait_for("the backend", lambda: is_listening(8080))
+        with Browser(sandbox, "http://127.0.0.1:8080") as browser:
+            terminal.run(put.replace("acme", "other") + put)
+            browser.wait_said("shop/acme/lamp,30")
+            terminal.run(put.replace("30", '"<b>"'))
+            browser.wait_said("shop/acme/lamp,<b>")
