@@ -1,14 +1,12 @@
 // The Node readers of lost_nodes.py. They print what they receive, and leave warnings and errors to the library.
-import { follow } from "../../../docs/examples/events.js";
+import { mirror as browserMirror } from "../../../build/browser/changeagent.js";
 
 const [kind, endpoints] = process.argv.slice(2);
 const { Client } = await import(process.env.CHANGEAGENT_NODE);
 const connect = () => new Client(endpoints.split(","), { timeout: 4000 });
 
-if (kind === "events") {
-  const { fetch } = globalThis;
-  globalThis.fetch = (path, options) => fetch(endpoints + path, options);
-  await follow("", (change) => console.log(change.key));
+if (kind === "browser") {
+  await browserMirror({ url: endpoints, tags: ["app"] }, (rows) => console.log([...rows.keys()]));
 } else if (kind === "mirror") {
   const mirror = connect().mirror("k/").on("change", (keys) => console.log(keys));
   setInterval(() => mirror.error && console.log(mirror.error.message), 1000);

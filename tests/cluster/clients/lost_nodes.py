@@ -97,7 +97,7 @@ READERS = {
     "gateway-changes": gateway(*CURL, path="/changes?tag=app&oldest=true"),
     "gateway-watch": gateway(*CURL, path="/watch?prefix=k/"),
     "checkpointer": checkpointer,
-    "events.js": gateway("node", NODE, "events"),
+    "browser": gateway("node", NODE, "browser"),
     "lamps.py": example(sys.executable, "lamps.py"),
     "lamps.mjs": example("node", "lamps.mjs"),
 }

@@ -1,4 +1,4 @@
-"""Runs the JavaScript examples of docs/gateway.md in a browser, behind nginx: BROWSER NGINX.
+"""Runs the JavaScript example of docs/gateway.md and the browser module in a browser, behind nginx: BROWSER NGINX.
 
 It must run in a network namespace that has only loopback, where the ports are free and the browser reaches nobody."""
 import http.client
@@ -12,13 +12,14 @@ from kit.changes import write
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, new_token, token_flags
 from kit.harness import PATIENCE_S, ROOT, Sandbox, check, wait_for
+from kit.http_clients import BROWSER_MODULE
 from kit.manual import blocks
 from kit.nodes import level_2
 from kit.retention import trim_with_noise
 
 APP = {"tags": ["app"], "data": '{"text":"a: b\u2028c"}'}
 
-# The examples use `location /`, which has the default buffering, and adds the token that EventSource cannot send.
+# The example uses `location /`, which has the default buffering, and adds the token that EventSource cannot send.
 NGINX = """
 daemon off; master_process off; pid nginx.pid; error_log nginx.txt;
 events {}
@@ -40,13 +41,14 @@ PAGE = """<!doctype html><meta charset="utf-8">
 <script>onunhandledrejection = event => console.log(`failed: ${event.reason.message}`);</script>
 """
 SCRIPT = """<script type="module">
-const token = "%s", show = change => console.log(`example %d: ${change._id}${change.delete ? " deleted" : ""};`);
+const show = change => console.log(`example: ${change._id}${change.delete ? " deleted" : ""};`);
 %s</script>
 """
-WITH_TOKEN = "follow(token, show);\n"
-WATCH = """<script type="module">
-const show = flags => console.log(`flags: ${[...flags].join(" ")};`);
-%s</script>
+MIRROR = """<script type="module">
+%s
+mirror({url: "/ca", token: () => "%s", tags: ["flags"]},
+       rows => console.log(`flags: ${[...rows].map(([key, row]) => [key, row.data]).join(" ")};`));
+</script>
 """
 
 
@@ -56,9 +58,8 @@ def start_nginx(sandbox, nginx, header):
                NGINX % {"authorization": header["Authorization"], "printed": printed})
     with open(os.path.join(sandbox.dir, "page.html"), "w") as file:
         token = header["Authorization"].split()[1]
-        event_source, watch = blocks("docs/gateway.md", "js")
-        streams = [event_source, read_text(ROOT, "docs/examples/events.js") + WITH_TOKEN]
-        file.write(PAGE + "".join(SCRIPT % (token, *example) for example in enumerate(streams)) + WATCH % watch)
+        event_source, = blocks("docs/gateway.md", "js")
+        file.write(PAGE + SCRIPT % event_source + MIRROR % (read_text(BROWSER_MODULE), token))
     sandbox.run([nginx, "-p", sandbox.dir, "-c", "nginx.conf", "-e", "nginx.txt"], cwd=sandbox.dir)
     wait_for("nginx", lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
 
@@ -97,33 +98,31 @@ def check_proxy(header):
 
 
 def wait_shown(sandbox, wanted):
-    """Both examples have shown exactly these changes."""
-    for example in range(2):
-        def shown():
-            return re.findall(r"example %d: ([^;]*);" % example, read_text(sandbox.dir, "browser.txt"))
-        wait_for("example %d to show %s" % (example, wanted[-1]), lambda: len(shown()) >= len(wanted))
-        check(shown() == [str(one) for one in wanted], "example %d: %s" % (example, shown()))
+    """The example has shown exactly these changes."""
+    def shown():
+        return re.findall(r"example: ([^;]*);", read_text(sandbox.dir, "browser.txt"))
+    wait_for("the example to show %s" % wanted[-1], lambda: len(shown()) >= len(wanted))
+    check(shown() == [str(one) for one in wanted], "the example: %s" % shown())
 
 
 def wait_flags(sandbox, shown):
-    wait_for("the watch to show " + shown, lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
+    wait_for("the mirror to show " + shown, lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
 
 
-def check_watch(sandbox, node):
+def check_mirror(sandbox, node):
     for change, shown in (({"key": "flags/a", "data": "1"}, "flags/a,1"),
                           ({"key": "flags/b", "data": "2"}, "flags/a,1 flags/b,2"),
                           ({"key": "flags/a", "delete": True}, "flags/b,2")):
-        write(node, change)
+        write(node, dict(change, tags=["flags"]))
         wait_flags(sandbox, shown)
 
 
 def stop_until_502(sandbox, gateway):
-    """Stops the gateway, and waits until all examples have had a 502 from nginx."""
-    before = read_text(sandbox.dir, "access.txt").count('" 502 ')
+    """Stops the gateway, and waits until the example and the mirror have had a 502 from nginx."""
     gateway.process.terminate()
     gateway.process.wait(PATIENCE_S)
-    wait_for("the 502", lambda: read_text(sandbox.dir, "access.txt").count('" 502 ') >= before + 4)
-    wait_for("the 502 of the watch", lambda: re.search(r'/watch[^"]*" 502 ', read_text(sandbox.dir, "access.txt")))
+    wait_for("the 502", lambda: len(re.findall(r'/changes[^"]*" 502 ', read_text(sandbox.dir, "access.txt"))) >= 2)
+    wait_for("the 502 of the mirror", lambda: re.search(r'/follow[^"]*" 502 ', read_text(sandbox.dir, "access.txt")))
 
 
 def check_examples(sandbox, node, gateway, wanted):
@@ -134,11 +133,12 @@ def check_examples(sandbox, node, gateway, wanted):
     wanted += range(last - 499, last + 1)
     wanted.append("%d deleted" % write(node, {"key": "k", "tags": ["app"], "delete": True}))
     wait_shown(sandbox, wanted)
-    check_watch(sandbox, node)
+    check_mirror(sandbox, node)
 
     stop_until_502(sandbox, gateway)
     wanted.append(write(node, APP))
-    write(node, {"key": "flags/b", "delete": True}, {"key": "flags/c", "data": "3"})
+    write(node, {"key": "flags/b", "tags": ["flags"], "delete": True},
+          {"key": "flags/c", "tags": ["flags"], "data": "3"})
     gateway.start()
     wait_shown(sandbox, wanted)
     wait_flags(sandbox, "flags/c,3")
@@ -147,8 +147,8 @@ def check_examples(sandbox, node, gateway, wanted):
     gateway.process.wait()
     trim_with_noise(node, write(node, APP))
     gateway.start()
-    wait_for("both examples to report the lost change",
-             lambda: read_text(sandbox.dir, "browser.txt").count('"failed: the changes before') == 2)
+    wait_for("the example to report the lost change",
+             lambda: read_text(sandbox.dir, "browser.txt").count('"failed: the changes before') == 1)
     wait_shown(sandbox, wanted)
 
 
@@ -157,7 +157,7 @@ def main(browser, nginx):
     sandbox, process = Sandbox("gateway_browser", False), None
     try:
         node = sandbox.cluster(1).nodes[0]
-        header, line = new_token("page", "--read", "app", "--read", "other", "--read-keys", "flags/", "--write", "*")
+        header, line = new_token("page", "--read", "app", "--read", "other", "--read", "flags", "--write", "*")
         gateway = Gateway(sandbox, [node], "--prefix", "/ca", "--plain", "yes", *token_flags(sandbox, line),
                           listen="127.0.0.1:7680")
         start_nginx(sandbox, nginx, header)

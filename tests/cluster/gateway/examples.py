@@ -11,6 +11,7 @@ from kit.commands import execute
 from kit.files import read_text
 from kit.harness import PATIENCE_S, TESTS, Skipped, check, tool, wait_for
 from kit.manual import blocks
+from kit.node_library import need_library
 from kit.nodes import wait_level
 from kit.retention import trim_with_noise
 
@@ -52,4 +53,5 @@ def test_gateway_browser_examples_run_behind_nginx(sandbox):
     programs = [shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin") for name in ("chromium", "nginx")]
     if None in programs or os.geteuid() != 0:
         raise Skipped("this needs chromium, nginx and root")
+    need_library()
     execute("unshare", "-n", "/usr/bin/python3", "-B", "-m", "gateway.browser", *programs, cwd=TESTS, code=0)

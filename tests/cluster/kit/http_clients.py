@@ -1,6 +1,5 @@
 """Builds and runs the clients of the gateway: Go programs, pages in Chromium, and the Java example."""
 import contextlib
-import fcntl
 import http.server
 import json
 import os
@@ -15,7 +14,7 @@ from kit.commands import execute
 from kit.files import directory_in, read_text, text_of, write_file
 from kit.harness import ROOT, check, wait_for
 from kit.machine import isolate, need_program
-from kit.node_library import make
+from kit.node_library import need_library
 
 GO_MODULE = os.path.join(ROOT, "client/go")
 BROWSER_MODULE = os.path.join(ROOT, "build/browser/changeagent.js")
@@ -50,10 +49,7 @@ def whole_lines(path):
 def isolate_for_browser():
     """Builds the module, and then leaves the network, because a browser contacts its vendor by itself."""
     need_program("chromium")
-    need_program("node")
-    with open(make.__code__.co_filename, encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # the lock of need_library
-        make("node-library")
+    need_library()
     isolate()
 
 

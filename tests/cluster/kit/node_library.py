@@ -23,14 +23,14 @@ def make(target):
 
 
 def need_library():
-    """Builds the library if it is missing or older than its source."""
+    """Builds the library and the browser module if one is missing or older than its source."""
     need_program("node")
-    built = os.path.join(ROOT, "build", "node", "index.js")
-    sources = glob.glob(os.path.join(ROOT, "client", "node", "src", "*.ts"))
     with open(__file__, encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
-        if not os.path.exists(built) or os.path.getmtime(built) < max(map(os.path.getmtime, sources)):
-            make("node-library")
+        for output, pattern in ("node/index.js", "node/src/*.ts"), ("browser/changeagent.js", "browser/*.ts"):
+            built, sources = os.path.join(ROOT, "build", output), glob.glob(os.path.join(ROOT, "client", pattern))
+            if not os.path.exists(built) or os.path.getmtime(built) < max(map(os.path.getmtime, sources)):
+                make("node-library")
 
 
 def need_node_tools():
