@@ -11,7 +11,7 @@ import sys
 from kit.changes import write
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, new_token, token_flags
-from kit.harness import PATIENCE_S, ROOT, Sandbox, check, wait_for
+from kit.harness import PATIENCE_S, Sandbox, check, wait_for
 from kit.http_clients import BROWSER_MODULE
 from kit.manual import blocks
 from kit.nodes import level_2
