@@ -9,6 +9,7 @@
 #include "gateway/handlers/follow_stream.h"
 #include "gateway/handlers/key_params.h"
 #include "protocol/tables/consumer_reports.h"
+#include "protocol/tables/followed.h"
 
 #include <inttypes.h>
 #include <stdio.h>
