@@ -29,15 +29,18 @@ CONSUMERS = {
     "asyncio": Consumer(programs.asyncio_library, POSITIONS | {"name", "checkpoint"}),
     "Node": Consumer(programs.node_library, POSITIONS | {"name", "checkpoint"}),
     "gateway events": Consumer(programs.gateway_events, POSITIONS),
+    "gateway worker": Consumer(programs.gateway_worker, {"name", "id", "oldest"}),
+    "gateway copy": Consumer(programs.gateway_copy, {"checkpoint"}),
 }
+FOLLOW = {"gateway worker", "gateway copy"}
 
-# Each word of a start gives options. A tenant may use the consumer names below its own name.
+# Each word of a start gives options.
 START_WORDS = {
     "id": lambda play: {"since": play.random.randint(0, play.world.log.head)},
     "cursor": lambda play: {"cursor": play.random.choice(play.cursors)},
     "now": lambda play: {"now": True},
     "oldest": lambda play: {"oldest": True},
-    "name": lambda play: {"consumer": "%s.reader" % (play.credentials.client or "shop")},
+    "name": lambda play: {"consumer": programs.reader_name(play.credentials.client)},
     "checkpoint": lambda play: {"checkpoint": True},
 }
 STARTS = ["id", "cursor", "now", "oldest", "name", "checkpoint", "name+id", "name+cursor", "name+now", "name+oldest",
@@ -160,14 +163,27 @@ WEIGHTS = {("nodes", "one and a replica"): 0.5, **{("event", name): 5 for name i
            **{("watcher", name): 0.7 for name in ("Python, pages of 1", "C", "sync", "sync --sqlite")},
            **{("watcher", name): 0.6 for name in ("Python, pages of 4", "command line")},
            **{("watcher", name): 0.5 for name in ("asyncio", "Node", "Python mirror", "Node mirror")},
+           **{("consumer", name): 2 for name in FOLLOW},
            **{("start", name): 3 if "name" in name else 1.6 for name in STARTS if "checkpoint" in name}}
 
 # Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
 CONFLICTS = [
     ("the gateway and `follow -- CMD` load no checkpoints", "consumer", "start",
      lambda consumer, start: "checkpoint" in start and "checkpoint" not in CONSUMERS[consumer].starts),
-    ("the gateway has no named consumers", "consumer", "start",
+    ("of the gateway's clients, only a worker resumes by its name", "consumer", "start",
      lambda consumer, start: "name" in start and "name" not in CONSUMERS[consumer].starts),
+    ("/follow takes no cursor of another route, and a worker needs a name", "consumer", "start",
+     lambda consumer, start: consumer in FOLLOW and (
+         start in POSITIONS or not set(start.split("+")) <= CONSUMERS[consumer].starts)),
+    ("/follow selects only by tag, and a copy needs one", "consumer", "filter",
+     lambda consumer, name: consumer in FOLLOW and FILTERS[name].is_by_key or
+     (consumer, name) == ("gateway copy", "none")),
+    ("/follow selects only by tag, and a copy needs one", "consumer", "credentials",
+     lambda consumer, credentials: consumer in FOLLOW and credentials == "by key"),
+    ("earlier releases have no /follow", "consumer", "release",
+     lambda consumer, release: consumer in FOLLOW and release != "none"),
+    ("earlier releases have no /follow", "consumer", "event",
+     lambda consumer, event: consumer in FOLLOW and event == "other release"),
     ("checkpoints have no filter by key", "filter", "start",
      lambda name, start: FILTERS[name].is_by_key and "checkpoint" in start),
     ("permissions by key need a filter within the granted prefix", "credentials", "filter",
@@ -185,15 +201,16 @@ CONFLICTS = [
     *(("this needs a named consumer", "start", dimension,
        lambda start, name, dimension=dimension: (dimension, name) in NAMED and "name" not in start)
       for dimension in ("event", "release")),
-    *(("the gateway has no named consumers", "consumer", dimension,
-       lambda consumer, name, dimension=dimension: (dimension, name) in NAMED and consumer == "gateway events")
+    *(("of the gateway's clients, only a worker resumes by its name", "consumer", dimension,
+       lambda consumer, name, dimension=dimension:
+       (dimension, name) in NAMED and "name" not in CONSUMERS[consumer].starts)
       for dimension in ("event", "release")),
     ("no earlier release takes part", "release", "event",
      lambda release, event: event == "other release" and release == "none"),
     ("only a tenant follows the tags of its certificate", "credentials", "event",
      lambda credentials, event: event in GRANTS and credentials != "tenant"),
     ("the gateway's clients are not told about its certificate", "consumer", "event",
-     lambda consumer, event: event in GRANTS and consumer == "gateway events"),
+     lambda consumer, event: event in GRANTS and consumer.startswith("gateway")),
     ("the rule for watchers does not know a history that returns", "watcher", "event",
      lambda watcher, event: event == "undone failover" and watcher != "none"),
     ("without credentials there is no certificate", "credentials", "event",
@@ -218,6 +235,8 @@ def is_missing(product, choice):
     dimension, name = choice
     if dimension == "release":
         return bool(RELEASES[name]) and RELEASES[name] not in product.earlier
+    if name in FOLLOW:
+        return not product.has_follow
     if name == "other release":
         return not product.earlier
     if name in OPTIONS | GRANTS and not product.stores_filters or name == "undone failover" and not product.doubts:

@@ -20,7 +20,7 @@ class Said(NamedTuple):
 
 
 def ask_tools(play: "Play", change_id: int) -> Said:
-    world, name = play.world, play.reader.name
+    world, name = play.world, play.reader.listed_name
     rows = json.loads(world.command("consumer", "list", "-o", "json"))["consumers"]
     findings = {finding.get("kind") for finding in world.findings() if name in json.dumps(finding)}
     return Said(next((row for row in rows if row["name"] == name), {}), change_id,
@@ -78,6 +78,22 @@ def check(play: "Play") -> None:
     check_claims(said, oracle.first_lacking())
     if was_stopped and stored is not None and stored == reader.stored():
         check_sleeper(play, said, stored, oracle.first_lacking())
+
+
+def check_gateway_copy(play: "Play") -> None:
+    """Its row only informs the tools. After a fork, the row can be that of an earlier copy."""
+    reader, oracle = play.reader, play.oracle
+    reader.read_printed()
+    play.world.wait_reports_applied()
+    resets, lacking = oracle.reset_count, oracle.first_lacking()
+    said = ask_tools(play, lacking.id if lacking else play.world.log.head)
+    reader.read_printed()
+    if oracle.reset_count != resets:
+        return
+    if not oracle.is_incomplete():
+        check_claims(said, oracle.first_lacking())
+    elif not play.world.log.parent and (said.is_rolled_out or INCOMPLETE not in said.findings):
+        raise Fault("incomplete copy is not listed", repr(said))
 
 
 def check_end(play: "Play") -> None:

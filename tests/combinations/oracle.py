@@ -33,6 +33,7 @@ class Oracle:
         self.scopes = scopes  # of the checkpoints that it can load; None if it does not use checkpoints
         self.is_by_key = is_by_key  # a node does not know the keys of trimmed changes
         self.reads_current = reads_current  # without a checkpoint, it gets the current values of its tags
+        self.is_always_current = False  # it gets the current values even if the log has all its changes
         self.rows = None  # what it has received since a reset to current values; None from its first cursor on
         self.rows_end = 0  # the head of the log when that reset was read
         self.reset_count = self.row_count = 0  # for events that wait for them
@@ -154,7 +155,7 @@ class Oracle:
         self.low = self.high = self.done = self.last_id = position
         self.state, self.missing_rows = {}, self.newest_log.state(self.matches, position)
         self.may_reset, self.must_reset, self.follows_reset = False, False, True
-        is_current = self.reads_current and position == 0 and any(
+        is_current = self.is_always_current or self.reads_current and position == 0 and any(
             log.first_match(self.matches, 0, log.first_id - 1) for log in self.newest_log.lineage())
         self.rows, self.rows_end = [] if is_current else None, max(log.head for log in self.newest_log.lineage())
         self.reset_count, self.grown_at = self.reset_count + 1, None

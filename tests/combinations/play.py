@@ -26,6 +26,7 @@ class Play:
         self.scenario, chosen = scenario, scenario.choices
         self.random = random.Random("play %d" % scenario.seed)
         self.consumer = choices.CONSUMERS[chosen["consumer"]]
+        self.is_gateway_copy = chosen["consumer"] == "gateway copy"
         self.filter_name, self.grant = chosen["filter"], FIRST_GRANT
         self.credentials = CREDENTIALS[chosen["credentials"]]
         self.matches = self.selection(self.filter_name, self.grant)
@@ -63,7 +64,9 @@ class Play:
                 if not any(choices.conflict(("filter", name), choice) for choice in self.scenario.choices.items())]
 
     def has_tags(self) -> bool:
-        return "tags" in self.filter.options or bool(self.credentials.grants)
+        """The gateway does not store the tags of its own certificate as a worker's filter."""
+        is_worker = self.scenario.choices["consumer"] == "gateway worker"
+        return "tags" in self.filter.options or bool(self.credentials.grants) and not is_worker
 
     def has_plain_tags(self) -> bool:
         return self.has_tags() and not self.filter.is_by_key
@@ -193,6 +196,8 @@ class Play:
     def check_listing(self):
         if self.reader.name and self.world.log.head and self.world.product.has_crossings:
             listing.check(self)
+        elif self.is_gateway_copy and self.world.log.head:
+            listing.check_gateway_copy(self)
 
     def play_event(self, event, catches_up):
         self.notes.append("%s, after change %d" % (event, self.world.log.head))
@@ -217,9 +222,10 @@ class Play:
         self.reader.catch_up()
         if self.reader.uses_checkpoints:
             self.oracle.check_final_state()
-        if self.reader.name:
+        if self.reader.listed_name:
             self.reader.wait_stored(self.world.log.head, "position not stored")
-            self.reader.named.finish()
+            if self.reader.named:
+                self.reader.named.finish()
             if self.reader.process and self.world.product.has_crossings:
                 listing.check_end(self)
 
@@ -230,6 +236,7 @@ class Play:
             self.world.hide_replica()
         self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes(), self.filter.is_by_key,
                              self.reads_current())
+        self.oracle.is_always_current = self.is_gateway_copy
         self.earlier = product.earlier.get(choices.RELEASES[chosen["release"]])
         self.renew_writers()
         if choices.VALIDATORS[chosen["validator"]]:

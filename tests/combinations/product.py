@@ -60,6 +60,8 @@ class Product:
         self.has_keys = os.path.exists(os.path.join(self.root, "protocol", "log", "watch_position.h"))  # watches, TTLs
         self.has_crossings = min(self.level, level_of(self.root)) >= LEVEL_CROSSINGS
         self.has_copies = os.path.exists(os.path.join(self.root, "docs", "sync.md"))  # and mirrors
+        self.has_follow = self.level >= LEVEL_FILTERS and os.path.exists(
+            os.path.join(self.root, "gateway", "handlers", "follow_start.c"))
         sys.path.insert(0, self.environment["PYTHONPATH"])
         logging.getLogger("changeagent").addHandler(logging.NullHandler())
 

@@ -53,11 +53,30 @@ def node_library(world, options):
     return ["node", os.path.join(HERE, "consumer.mjs"), library, as_json(world, options)]
 
 
-def gateway_events(world, options):
+def gateway_client(world, script, options):
     query = [("tag", tag) for tag in options.get("tags", ())]
     query += [(name, "true" if value is True else value) for name, value in options.items()
               if name not in ("tags", "now")]
-    return [PYTHON, "-S", os.path.join(HERE, "consumer_events.py"), str(world.gateway()), urllib.parse.urlencode(query)]
+    return [PYTHON, "-S", os.path.join(HERE, script), str(world.gateway()), urllib.parse.urlencode(query)]
+
+
+def gateway_events(world, options):
+    return gateway_client(world, "consumer_events.py", options)
+
+
+def gateway_worker(world, options):
+    return gateway_client(world, "consumer_follow.py", options)
+
+
+def reader_name(client):
+    """A tenant may use the consumer names below its own name."""
+    return "%s.reader" % (client or "shop")
+
+
+def gateway_copy(world, options):
+    """It has a name for the tools, but resumes from its cursor, like a consumer without one."""
+    query = {"tags": options["tags"], "current": True, "consumer": reader_name(world.client)}
+    return [*gateway_client(world, "consumer_follow.py", query), options.get("cursor", "")]
 
 
 # ---- watchers ----

@@ -12,6 +12,7 @@ from kit.harness import Failed, wait_for
 from model import Change
 from named import Named
 from oracle import Fault, parse_cursor
+from programs import reader_name
 
 CLOSE_S = 1  # a library waits this long for its last position to be stored
 # The drivers of the libraries print the first form, the gateway the second, and the command line only the text.
@@ -28,6 +29,7 @@ class Reader:
         self.play, self.world, self.oracle = play, play.world, play.oracle
         self.start = start
         self.name, self.uses_checkpoints = start.get("consumer"), "checkpoint" in start
+        self.listed_name = reader_name(self.world.client) if play.is_gateway_copy else self.name
         self.keeps_id = "since" in start
         self.process, self.buffer, self.error = None, b"", None
         self.is_slow = False
@@ -54,8 +56,8 @@ class Reader:
     def lose_copy(self) -> None:
         """Makes the next start a first one."""
         self.remember()
-        if self.stored() is not None:
-            self.world.put({"name": self.name}, consumer=True)
+        if self.stored() is not None or self.play.is_gateway_copy:
+            self.world.put({"name": self.listed_name}, consumer=True)
         self.oracle.assume(0)
 
     def start_afresh(self) -> None:
@@ -169,7 +171,7 @@ class Reader:
 
     def unstored(self, position, kind):
         """For read_until(): None when the stored position has reached this one."""
-        stored = self.world.stored_position(self.name)
+        stored = self.world.stored_position(self.listed_name)
         if stored is None or stored < position:
             return kind, "position %d to be stored; stored is %s" % (position, stored)
         return None
