@@ -155,6 +155,20 @@ class Play:
         self.judge(where, request, replies)
         check(all("awaited" in repr(reply) for reply in replies), "%s: the change is missing in %r" % (where, replies))
 
+    def follow_while_neighbors_write(self, pair):
+        """A copy of A is live while B writes. It ends with a change for A."""
+        request = {"method": "GET", "path": "/follow?current=true&tag=south/*", "body": "", "headers": {}}
+        for access in pair:
+            wait_for("the index", lambda access=access: access.receive(access.send(request))["code"] == 200)
+        sent, data = [access.send(request) for access in pair], "followed-%d" % self.count
+        for access, one in zip(pair, sent):
+            access.read(one, "event: live")
+        self.neighbors_write()
+        self.operator_writes({"tags": ["south/a"], "key": "flags/2", "data": data})
+        replies = [access.receive(one, data) for access, one in zip(pair, sent)]
+        self.judge("%s, open copy" % pair[0].name, request, replies)
+        check(all(data in repr(reply) for reply in replies), "a copy lacks the change: %r" % replies)
+
     def open_watch(self, access, world):
         cursor = world.cursor(world.last_id)
         if isinstance(access, Certificate):
@@ -366,6 +380,8 @@ class Play:
         for pair in self.accesses:
             for is_stream in [False] * REPEATS + [not isinstance(pair[0], Certificate)] * REPEATS:
                 self.wait_for_change(pair, is_stream)
+            if "follow" in self.routes and not isinstance(pair[0], Certificate):
+                self.follow_while_neighbors_write(pair)
         if definitions.CONSUL_ROUTES:
             ConsulPlay(self).run()
         # This round is the last, because the logs differ from then on if B's name decides about a write of A.

@@ -9,6 +9,7 @@ from kit.commands import CHANGEAGENT, execute
 from kit.consumers import incomplete_names, places, report
 from kit.gateway import Gateway, call, new_token, node_and_gateway, send, token_flags
 from kit.harness import Failed, check, status, wait_for
+from kit.issuer import Issuer
 from kit.nodes import one_node, wait_level
 from kit.releases import LEVEL
 from kit.retention import trim_with_noise
@@ -142,7 +143,10 @@ def test_follow_resumes_half_a_copy_at_another_gateway_and_tools_know_it(sandbox
     check(not has_change(node, "shop.copy", last), "rollout counts a change that was not acknowledged")
     copy.until("live").acknowledge(second)
     same((copy.state["k5"], copy.state["k6"], places(node)["shop.copy"][0]), (2, 2, last))
-    Follower(copy.path.partition("?")[2], last_id=older).connect(first)
+    restarted = Follower(copy.path.partition("?")[2], last_id=older)
+    restarted.acknowledge(first)
+    same(places(node)["shop.copy"][0], last)  # a late request does not move the position back
+    restarted.connect(first)
     check(not has_change(node, "shop.copy", last), "rollout counts a copy that has restarted with older data")
 
 
@@ -261,6 +265,21 @@ def test_follow_keeps_tenants_apart_whatever_their_ids_say(sandbox):
     own.acknowledge(gateway)
     same([(row["name"], row["state"]) for row in call(gateway, "GET", "/consumers", None, a)["consumers"]],
          [("a.1", "has")])
+
+
+def test_follow_ends_when_its_token_expires_and_resumes_with_the_next(sandbox):
+    node, issuer = ready_node(sandbox), Issuer(sandbox)
+    gateway = Gateway(sandbox, [node], *token_flags(sandbox, issuer.line("app/{tenant}", "--read", "shop/{tenant}/*")))
+    put(node, {"mine": 1}, "shop/acme/a")
+    put(node, {"theirs": 1}, "shop/other/a")
+    copy = Follower("current=true", issuer.headers(300, tenant="acme")).catch_up(gateway)
+    copy.token = issuer.headers(3, tenant="acme")
+    copy.connect(gateway).until("end").until(None).fails(gateway, 401)
+    put(node, {"mine": 2}, "shop/acme/a")
+    copy.token = issuer.headers(300, tenant="acme")
+    same((copy.catch_up(gateway).state, copy.resets), ({"mine": 2}, 1))
+    copy.token = issuer.headers(300, tenant="other")
+    same((copy.catch_up(gateway).state, copy.resets), ({"theirs": 1}, 2))
 
 
 def test_follow_lets_no_other_origin_create_a_consumer(sandbox):
