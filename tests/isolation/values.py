@@ -169,6 +169,7 @@ class Draw:
                    for name in self.choose(ROUTE_HEADERS.get(route.name, []), wanted)}
         if route.name == "follow_ack":
             headers["Last-Event-ID"] = self.follow_id()
+            self.play.own_filters.add("".join(tag + "\0" for tag in query["tag"]))
         body = "" if route.method == "GET" else BODIES[route.name](self)
         if body:
             headers["Content-Type"] = "application/json"
