@@ -38,7 +38,7 @@ def build_go(sandbox, source):
 
 
 def java_worker(*arguments):
-    return [need_program("java"), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
+    return [need_program("java"), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "--source", "11",
             os.path.join(ROOT, "docs/examples/Worker.java"), *arguments]
 
 
