@@ -15,6 +15,7 @@ type acks struct {
 	client *Client
 	path   string
 	wake   chan struct{}
+	turn   uint32 // selects the gateway of the stream, which is known to work
 
 	mutex            sync.Mutex
 	delivered, acked uint64 // numbers of events
@@ -79,7 +80,7 @@ func (a *acks) flush() error {
 	ctx, cancel := context.WithTimeout(context.Background(), ackTimeMax)
 	defer cancel()
 	r := request{method: "PUT", path: a.path, header: http.Header{"Last-Event-Id": {position}}}
-	err := a.client.send(ctx, r, decodeInto(&struct{}{}))
+	err := a.client.send(ctx, a.turn, r, decodeInto(&struct{}{}))
 	if reply, ok := err.(*Error); err == nil || (ok && reply.Status == http.StatusForbidden) {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -23,13 +24,24 @@ const (
 	unauthorizedMax = 6                // attempts in a row, each with a new call of Token
 )
 
+// A transport with its own dialer speaks only HTTP/1.1, which closes the connection of an abandoned
+// request. HTTP/2 would send the next attempts into the same dead connection.
+var defaultHTTP = &http.Client{Transport: &http.Transport{
+	Proxy:               http.ProxyFromEnvironment,
+	DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+	TLSHandshakeTimeout: 10 * time.Second,
+	MaxIdleConnsPerHost: 16,
+	IdleConnTimeout:     silenceMax,
+}}
+
 // A Client is safe for concurrent use. Do not change or copy it after its first use.
 type Client struct {
 	// URLs are those of the gateways, or of one load balancer.
 	URLs []string
 	// Token, if set, is called for each request, also concurrently. It should cache its result.
 	Token func(context.Context) (string, error)
-	// HTTP replaces http.DefaultClient. It must have no Timeout, which would end streams.
+	// HTTP, if set, sends the requests. It must have no Timeout, which would end streams. If it uses
+	// HTTP/2, it should send pings, or it keeps using a dead connection.
 	HTTP *http.Client
 	// Log receives warnings, and the reason for each retry. The default is the standard logger.
 	Log *log.Logger
@@ -72,11 +84,11 @@ func (c *Client) warn(text any) {
 	logger.Print("changeagent: ", text)
 }
 
-func (c *Client) prepare(ctx context.Context, r request) (*http.Request, error) {
+func (c *Client) prepare(ctx context.Context, turn uint32, r request) (*http.Request, error) {
 	if len(c.URLs) == 0 {
 		return nil, permanent{errors.New("changeagent: Client.URLs is empty; add the URL of a gateway")}
 	}
-	base := strings.TrimSuffix(c.URLs[c.turn.Load()%uint32(len(c.URLs))], "/")
+	base := strings.TrimSuffix(c.URLs[turn%uint32(len(c.URLs))], "/")
 	prepared, err := http.NewRequestWithContext(ctx, r.method, base+r.path, bytes.NewReader(r.body))
 	if err != nil || (prepared.URL.Scheme != "http" && prepared.URL.Scheme != "https") {
 		return nil, permanent{fmt.Errorf("changeagent: %q is not a URL such as https://HOST:7680", base)}
@@ -99,32 +111,37 @@ func (c *Client) prepare(ctx context.Context, r request) (*http.Request, error) 
 }
 
 // send makes one attempt, which it abandons if the gateway is silent.
-func (c *Client) send(ctx context.Context, r request, read reader) error {
+func (c *Client) send(ctx context.Context, turn uint32, r request, read reader) error {
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
-	timer := time.AfterFunc(silenceMax, cancel)
+	timer := time.AfterFunc(silenceMax, func() { c.turn.CompareAndSwap(turn, turn+1); cancel() })
 	defer timer.Stop()
-	err := c.exchange(attempt, r, timer, read)
+	err := c.exchange(attempt, turn, r, timer, read)
 	if ctx.Err() == nil && attempt.Err() != nil && errors.Is(err, context.Canceled) {
 		return fmt.Errorf("no reply for %v", silenceMax)
 	}
 	return err
 }
 
-func (c *Client) exchange(ctx context.Context, r request, timer *time.Timer, read reader) error {
-	prepared, err := c.prepare(ctx, r)
+func (c *Client) exchange(ctx context.Context, turn uint32, r request, timer *time.Timer, read reader) error {
+	prepared, err := c.prepare(ctx, turn, r)
 	if err != nil {
 		return err
 	}
 	client := c.HTTP
 	if client == nil {
-		client = http.DefaultClient
+		client = defaultHTTP
 	}
 	reply, err := client.Do(prepared)
-	if err != nil {
+	if failed := (*net.OpError)(nil); errors.As(err, &failed) && failed.Op == "dial" {
+		return unsent{err}
+	} else if err != nil {
 		return err
 	}
 	defer reply.Body.Close()
+	if last := reply.Request; last != nil && last.Method != r.method { // net/http has turned a write into a GET
+		return permanent{fmt.Errorf("changeagent: a %s was redirected to %s; correct Client.URLs", r.method, last.URL.Redacted())}
+	}
 	if reply.StatusCode != http.StatusOK {
 		return errorOf(reply)
 	}
@@ -142,10 +159,10 @@ func pause(failures int) time.Duration {
 }
 
 // retry repeats an attempt until it succeeds, fails permanently, or ctx ends.
-func (c *Client) retry(ctx context.Context, attempt func() error) error {
+func (c *Client) retry(ctx context.Context, attempt func(turn uint32) error) error {
 	for failures, unauthorized := 0, 0; ctx.Err() == nil; failures++ {
 		turn := c.turn.Load()
-		err := attempt()
+		err := attempt(turn)
 		if stop, ok := err.(permanent); ok {
 			return stop.error
 		}
@@ -156,16 +173,15 @@ func (c *Client) retry(ctx context.Context, attempt func() error) error {
 		if err == nil || unauthorized == unauthorizedMax || (isReply && !reply.isTemporary()) {
 			return err
 		}
-		if err == errInterrupted {
+		if err == errInterrupted { // as at each expiry of a token, so the gateway keeps its turn
 			failures = 0
-		} else if ctx.Err() == nil {
+		} else if c.turn.CompareAndSwap(turn, turn+1); ctx.Err() == nil {
 			c.warn(fmt.Sprint("trying again: ", err))
 		}
 		wait := pause(failures)
 		if isReply {
 			wait += reply.retryAfter
 		}
-		c.turn.CompareAndSwap(turn, turn+1)
 		timer := time.NewTimer(wait)
 		select {
 		case <-timer.C:

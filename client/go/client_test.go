@@ -7,6 +7,7 @@ import (
 	. "changeagent"
 	"context"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -242,6 +243,84 @@ func TestACanceledPutHasAnUnknownOutcome(t *testing.T) {
 	}).Put(ctx, Change{})
 	expect(t, err, ErrUnknownOutcome)
 	expect(t, err, context.Canceled)
+}
+
+const refusing = "http://127.0.0.1:0" // no server can have this port
+
+type cancelingLog context.CancelFunc
+
+func (cancel cancelingLog) Write(line []byte) (int, error) { cancel(); return len(line), nil }
+
+func TestAPutWithoutAConnectionHasWrittenNothing(t *testing.T) {
+	ctx, _ := begin(t)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	_, err := (&Client{URLs: []string{refusing}, Log: log.New(cancelingLog(cancel), "", 0)}).Put(ctx, Change{})
+	equal(t, err, context.Canceled)
+}
+
+func TestARedirectedPutIsNoSuccess(t *testing.T) {
+	ctx, _ := begin(t)
+	_, err := proxied(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		http.Redirect(w, r, os.Getenv("GATEWAY")+r.RequestURI, http.StatusMovedPermanently)
+	}).Put(ctx, Change{})
+	equal(t, err != nil && strings.Contains(err.Error(), "Client.URLs"), true)
+}
+
+// A connection that has not replied may be dead, and HTTP/2 would keep using it.
+func TestAnAbandonedConnectionIsNotUsedAgain(t *testing.T) {
+	first, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	peers := make(chan string, 2)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if peers <- r.RemoteAddr; first.Err() == nil {
+			cancel()
+			<-r.Context().Done()
+		}
+		io.WriteString(w, "{}")
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	authority := t.TempDir() + "/ca.pem"
+	expect(t, os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600), nil)
+	t.Setenv("SSL_CERT_FILE", authority)
+	secure := &Client{URLs: []string{server.URL}}
+	secure.Get(first, "a")
+	secure.Get(context.Background(), "a")
+	equal(t, <-peers == <-peers, false)
+}
+
+func TestAWorkerKeepsToTheGatewayThatWorks(t *testing.T) {
+	ctx, tags := begin(t)
+	put(ctx, t, tags, "a")
+	_, id := untilLive(ctx, t, Options{Tags: tags, Consumer: t.Name()})
+	put(ctx, t, tags, "b")
+	other, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	var requests atomic.Int32
+	two := proxied(t, func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+		if requests.Add(1) == 1 { // the stream ends, as when its token expires
+			fmt.Fprintf(w, "id: %s\n\n", id)
+		} else if r.URL.Path == "/value" {
+			giveUp()
+			<-r.Context().Done()
+		} else {
+			gateway.ServeHTTP(w, r)
+		}
+	})
+	var warnings strings.Builder
+	two.URLs, two.Log = append(two.URLs, refusing), log.New(&warnings, "", 0)
+	options := Options{Tags: tags, Consumer: t.Name()}
+	expect(t, two.Follow(ctx, options, func(event Event) error {
+		if event.Kind == Live {
+			return errStop
+		}
+		two.Get(other, "a") // moves the client to the next URL
+		return nil
+	}), errStop)
+	texts, _ := untilLive(ctx, t, options)
+	equal(t, []any{len(texts), warnings.String()}, []any{0, ""})
 }
 
 func TestTokens(t *testing.T) {

@@ -151,15 +151,15 @@ func (f *follower) read(ctx context.Context, body io.Reader, onFirst func()) err
 
 // connect follows one stream to its end. Acknowledgments are sent only between its first event and
 // its end, so that none from before a reset can overwrite the gateway's mark of an incomplete copy.
-func (f *follower) connect(ctx context.Context) error {
+func (f *follower) connect(ctx context.Context, turn uint32) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var rejected chan error
 	r := request{method: "GET", path: f.options.path(), header: http.Header{"Last-Event-Id": {f.options.After}}}
-	err := f.client.send(ctx, r, func(_ http.Header, body io.Reader) error {
+	err := f.client.send(ctx, turn, r, func(_ http.Header, body io.Reader) error {
 		return f.read(ctx, body, func() {
 			if f.options.Consumer != "" {
-				rejected = make(chan error, 1)
+				rejected, f.acks.turn = make(chan error, 1), turn
 				go func() { rejected <- f.acks.run(ctx); cancel() }()
 			}
 		})
@@ -182,5 +182,5 @@ func (c *Client) Follow(ctx context.Context, options Options, handle func(Event)
 	if options.Consumer != "" {
 		defer f.acks.flush()
 	}
-	return c.retry(ctx, func() error { return f.connect(ctx) })
+	return c.retry(ctx, func(turn uint32) error { return f.connect(ctx, turn) })
 }

@@ -59,8 +59,8 @@ type Result struct {
 func (c *Client) Get(ctx context.Context, key string) (change Change, cursor string, err error) {
 	r := request{method: "GET", path: "/value?linearizable=1&key=" + url.QueryEscape(key)}
 	var value received
-	err = c.retry(ctx, func() error {
-		return c.send(ctx, r, func(header http.Header, body io.Reader) error {
+	err = c.retry(ctx, func(turn uint32) error {
+		return c.send(ctx, turn, r, func(header http.Header, body io.Reader) error {
 			cursor = header.Get("Changeagent-Cursor")
 			return decodeInto(&value)(header, body)
 		})
@@ -75,7 +75,7 @@ func (c *Client) Get(ctx context.Context, key string) (change Change, cursor str
 func (c *Client) PrefixCursor(ctx context.Context, prefix string) (string, error) {
 	r := request{method: "GET", path: "/keys?linearizable=1&limit=1&prefix=" + url.QueryEscape(prefix)}
 	var page struct{ Cursor string }
-	err := c.retry(ctx, func() error { return c.send(ctx, r, decodeInto(&page)) })
+	err := c.retry(ctx, func(turn uint32) error { return c.send(ctx, turn, r, decodeInto(&page)) })
 	return page.Cursor, err
 }
 
@@ -102,8 +102,8 @@ func (c *Client) write(ctx context.Context, r request, contentType string) (resu
 	ctx, cancel := context.WithTimeout(ctx, writeTimeMax)
 	defer cancel()
 	isOpen := false
-	err = c.retry(ctx, func() error {
-		err := c.send(ctx, r, decodeInto(&result))
+	err = c.retry(ctx, func(turn uint32) error {
+		err := c.send(ctx, turn, r, decodeInto(&result))
 		isOpen = isOpen || mayHaveWritten(err)
 		return err
 	})
