@@ -110,7 +110,8 @@ async function* resumedEvents(options: MirrorOptions): AsyncGenerator<Fields> {
         yield event;
       }
     } catch (error) {
-      const status = error instanceof GatewayError ? error.status : 503;
+      // A proxy that has no connection left replies with 500.
+      const status = error instanceof GatewayError && (error.status !== 500 || error.code) ? error.status : 503;
       unauthorized = status === 401 ? unauthorized + 1 : 0;
       if (unauthorized === UNAUTHORIZED_MAX || (status < 502 && ![401, 408, 429].includes(status))) throw error;
       onRetry(error);

@@ -15,7 +15,7 @@ type acks struct {
 	client *Client
 	path   string
 	wake   chan struct{}
-	turn   uint32 // selects the gateway of the stream, which is known to work
+	turn   uint32 // selects a gateway: that of the stream, until it fails
 
 	mutex            sync.Mutex
 	delivered, acked uint64 // numbers of events
@@ -84,6 +84,7 @@ func (a *acks) flush() error {
 	if reply, ok := err.(*Error); err == nil || (ok && reply.Status == http.StatusForbidden) {
 		return err
 	}
+	a.turn++
 	a.client.warn(fmt.Sprint("the position was not stored: ", err))
 	a.mutex.Lock()
 	defer a.mutex.Unlock()

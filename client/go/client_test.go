@@ -301,6 +301,7 @@ func TestAWorkerKeepsToTheGatewayThatWorks(t *testing.T) {
 	var requests atomic.Int32
 	two := proxied(t, func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
 		if requests.Add(1) == 1 { // the stream ends, as when its token expires
+			w.Header().Set("Content-Type", "text/event-stream")
 			fmt.Fprintf(w, "id: %s\n\n", id)
 		} else if r.URL.Path == "/value" {
 			giveUp()
@@ -321,6 +322,41 @@ func TestAWorkerKeepsToTheGatewayThatWorks(t *testing.T) {
 	}), errStop)
 	texts, _ := untilLive(ctx, t, options)
 	equal(t, []any{len(texts), warnings.String()}, []any{0, ""})
+}
+
+// A slow handler can work on what it has received long after the gateway of its stream has gone.
+func TestAPositionIsStoredAtAnotherGateway(t *testing.T) {
+	ctx, tags := begin(t)
+	ids := put(ctx, t, tags, "a", "b")
+	two := proxied(t, func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+		if r.Method == "PUT" {
+			panic(http.ErrAbortHandler)
+		}
+		gateway.ServeHTTP(w, r)
+	})
+	two.URLs = append(two.URLs, os.Getenv("GATEWAY"))
+	expect(t, two.Follow(ctx, Options{Tags: tags, Consumer: t.Name()}, func(event Event) error {
+		if event.Change.ID == ids[0] {
+			return nil
+		}
+		for storedPosition(t, t.Name()) < ids[0] {
+			expect(t, ctx.Err(), nil)
+			time.Sleep(50 * time.Millisecond)
+		}
+		return errStop
+	}), errStop)
+}
+
+func TestFollowOutlastsAFullProxyButNotAWrongURL(t *testing.T) {
+	ctx, tags := begin(t)
+	var requests atomic.Int32
+	err := proxied(t, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusInternalServerError) // as nginx does when it has no connection left
+		}
+		io.WriteString(w, "<html>")
+	}).Follow(ctx, Options{Tags: tags, Current: true}, nil)
+	equal(t, []any{strings.Contains(err.Error(), "Client.URLs"), requests.Load()}, []any{true, int32(2)})
 }
 
 func TestTokens(t *testing.T) {

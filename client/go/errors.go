@@ -43,7 +43,7 @@ func (e *Error) Is(target error) bool {
 	return e.Code != "" && kinds[e.Status] == target
 }
 
-// isTemporary includes 401, because the next token may be valid.
+// isTemporary includes 401, because the next token may be valid, and the 500 of a proxy that is full.
 func (e *Error) isTemporary() bool {
 	switch e.Code {
 	case "E_BAD_REQUEST", "E_LIMIT", "E_RESERVED_TYPE", "E_UNSUPPORTED", "E_DENIED", "E_REJECTED", "E_OUTCOME_EXPIRED":
@@ -51,7 +51,7 @@ func (e *Error) isTemporary() bool {
 			return false
 		}
 	}
-	return e.Status == 401 || e.Status == 408 || e.Status == 429 || e.Status >= 502
+	return e.Status == 401 || e.Status == 408 || e.Status == 429 || e.Status >= 502 || (e.Status == 500 && e.Code == "")
 }
 
 func errorOf(reply *http.Response) *Error {

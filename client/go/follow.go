@@ -5,11 +5,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 )
 
 // Options select a stream. At least one of Current and Consumer must be set.
@@ -156,7 +158,10 @@ func (f *follower) connect(ctx context.Context, turn uint32) error {
 	defer cancel()
 	var rejected chan error
 	r := request{method: "GET", path: f.options.path(), header: http.Header{"Last-Event-Id": {f.options.After}}}
-	err := f.client.send(ctx, turn, r, func(_ http.Header, body io.Reader) error {
+	err := f.client.send(ctx, turn, r, func(header http.Header, body io.Reader) error {
+		if !strings.HasPrefix(header.Get("Content-Type"), "text/event-stream") {
+			return permanent{errors.New("changeagent: the reply is not an event stream; correct Client.URLs")}
+		}
 		return f.read(ctx, body, func() {
 			if f.options.Consumer != "" {
 				rejected, f.acks.turn = make(chan error, 1), turn

@@ -22,6 +22,10 @@ run("throws", {}, async () => { throw new Error("mine"); });
 run("other tag", {tags: ["other"]});
 run("wrong token", {token: () => "wrong"});
 run("no gateway", {url: "/"});
+const fetchReally = fetch, isFull = [true];
+globalThis.fetch = (address, options) =>
+  address.includes("tag=app") && isFull.pop() ? new Response("<html>", {status: 500}) : fetchReally(address, options);
+run("full proxy", {tags: ["app"]}, () => { throw new Error("shown"); });
 run("recovers", {token: () => ++calls === 1 ? Promise.reject(new Error("down")) : calls === 2 ? "wrong" : token()},
     rows => { throw new Error(JSON.stringify(rows.get("a").data)); });
 """
@@ -61,6 +65,6 @@ def test_a_browser_mirror_ends_only_for_a_lasting_reason(sandbox):
     _, gateway, monitor, page = start(sandbox, ENDINGS)
     with Browser(sandbox, page) as browser:
         for text in ("aborted: stopped", "no token yet: stopped", "throws: mine -", "other tag: 403 E_DENIED",
-                     "wrong token: 401 E_DENIED", "no gateway: 200 -", "recovers: 1 -"):
+                     "wrong token: 401 E_DENIED", "no gateway: 200 -", "full proxy: shown -", "recovers: 1 -"):
             browser.wait_said(text)
         wait_consumers(gateway, 0, monitor)
