@@ -8,7 +8,8 @@
 enum {
     FILE_MS = 2000,
     REFRESH_MS = 3600 * 1000,
-    RETRY_MS = 60 * 1000, /* after a failure, and between fetches for unknown keys */
+    RETRY_MS = 60 * 1000,
+    MISS_PAUSE_MS = 5000, /* between fetches for unknown keys, which any stranger can cause */
     FIRST_RETRY_MS = 2000,
     FETCH_TIMEOUT_MS = 10 * 1000,
 };
@@ -126,7 +127,7 @@ static void take_reply(struct key_sets *sets, CURL *curl, CURLcode code)
     finish(set, code == CURLE_OK && status == HTTP_OK ? NULL : set->error);
     if (set->misses_key && set->miss_due_ms <= clock_now_ms()) {
         set->misses_key = false;
-        set->miss_due_ms = clock_now_ms() + RETRY_MS;
+        set->miss_due_ms = clock_now_ms() + MISS_PAUSE_MS;
     }
 }
 

@@ -226,7 +226,11 @@ def test_keys_at_a_url_rotate(sandbox):
         check(status_of(gateway, new) == 503, "a client must not take a new key for a wrong one")
         wait_status(gateway, new, 200)
         check_end(stream, "or removed")
-        check(status_of(gateway, old) == 401 and server.requests == requests + 1, "one fetch in a minute")
+        check(status_of(gateway, old) == 401 and server.requests == requests + 1, "a pause between fetches")
+        third = Key(sandbox, "ES256")
+        issuer.publish(third)
+        wait_status(gateway, third.token(tenant="a"), 200)
+        check(server.requests == requests + 2, "one fetch after the pause")
 
 
 def test_keys_outlast_an_outage_of_their_url_and_a_reload(sandbox):
