@@ -14,8 +14,9 @@ struct http_peer {
 };
 
 /* Checks a request once its headers have arrived, and sets `request->step` to the handler of its
- * route. A rejected request instead gets a handler that only sends the error reply. */
-void http_dispatch(struct http_request *request, const char *method, const char *prefix,
+ * route. A rejected request instead gets a handler that only sends the error reply. Returns
+ * false if it has suspended the request; call it again when the request is resumed. */
+bool http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer);
 
 /* Releases what http_dispatch has acquired. This is safe even if http_dispatch was never called. */

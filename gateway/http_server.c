@@ -228,10 +228,11 @@ static enum MHD_Result begin(struct http_server *server, struct http_request *re
     bool is_valid = needs_certificate && client_certificate_is_valid(request->connection);
     const struct http_peer peer = {.has_certificate = is_valid,
                                    .has_no_certificate = needs_certificate && !is_valid};
-    request->began = true;
     request->is_head = strcmp(method, "HEAD") == 0;
     request->is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
-    http_dispatch(request, method, server->options.prefix, &peer);
+    if (!http_dispatch(request, method, server->options.prefix, &peer))
+        return MHD_YES;
+    request->began = true;
     request->closes |= request->skips_body;
     return request->skips_body ? send_reply(request) : MHD_YES;
 }

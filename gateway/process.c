@@ -258,6 +258,7 @@ static enum err open_gateway(void *self)
                        false));
     TRY(read_pool_open(&gateway->linearizable_readers, &gateway->access,
                        (uint32_t)process->read_threads, true));
+    TRY(read_pool_open(&gateway->verifier, &gateway->access, 1, false));
     TRY(read_pool_open(&gateway->summary_reader, &gateway->access, 1, false));
     TRY(read_pool_open(&gateway->machine_readers, &gateway->access, MACHINE_THREADS, false));
     TRY(read_pool_open(&gateway->consumer_readers, &gateway->access, MACHINE_THREADS, false));
@@ -316,6 +317,7 @@ static void close_gateway(void *self)
     put_thread_close(&gateway->puts);
     read_pool_close(&gateway->readers);
     read_pool_close(&gateway->linearizable_readers);
+    read_pool_close(&gateway->verifier);
     read_pool_close(&gateway->summary_reader);
     read_pool_close(&gateway->machine_readers);
     read_pool_close(&gateway->consumer_readers);

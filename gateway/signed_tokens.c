@@ -1,9 +1,10 @@
 #include "gateway/signed_tokens.h"
 
 #include "common/clock.h"
+#include "gateway/cluster/read_job.h"
 #include "gateway/http/client_id.h"
 
-enum { VERIFIED_MAX = 65536, PERIOD_US = 100000, WASTED_MAX_US = 20000 };
+enum { VERIFIED_MAX = 65536 };
 
 /* One message for all of these, so that a stranger cannot find out what the file asks for. */
 #define NOT_ACCEPTED "the token's signature, issuer, audience or other claims are not accepted"
@@ -15,10 +16,9 @@ struct verified {
     uint64_t until_ms;
 };
 
-static bool deny(struct http_request *request, const char *reason)
+static void deny(struct http_request *request, const char *reason)
 {
     http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED, "%s", reason);
-    return false;
 }
 
 /* Forgets the oldest tokens, as long as they expire by `now_ms` or there are too many. */
@@ -32,27 +32,33 @@ static void forget(struct hash_table *table, uint64_t now_ms)
     }
 }
 
-/* `known` is the table's entry for `hash`, or NULL. */
-static bool verify_once(struct http_request *request, const struct jwt *jwt, const json_t *key,
-                        const uint8_t hash[HASH_SIZE], struct verified *known)
+/* Needs `tokens_lock`. */
+static void remember(struct hash_table *table, const uint8_t hash[HASH_SIZE],
+                     const struct grant *grant)
 {
-    struct hash_table *table = &request->gateway->verified;
-    if (known != NULL && memcmp(known->key, request->grant.key, HASH_SIZE) == 0)
-        return true;
-    if (!jwt_is_signed(jwt, key))
-        return deny(request, NOT_ACCEPTED);
-    if (known == NULL) {
-        forget(table, clock_now_ms());
-        known = bytes_zeroed(1, sizeof *known);
-        known->until_ms = request->grant.until_ms;
-        memcpy(known->hash, hash, HASH_SIZE);
-        hash_table_add(table, &known->link, SPAN(known->hash, HASH_SIZE), known);
-    }
-    memcpy(known->key, request->grant.key, HASH_SIZE);
-    return true;
+    if (hash_table_find(table, SPAN(hash, HASH_SIZE)) != NULL)
+        return;
+    forget(table, clock_now_ms());
+    struct verified *known = bytes_zeroed(1, sizeof *known);
+    known->until_ms = grant->until_ms;
+    memcpy(known->hash, hash, HASH_SIZE);
+    memcpy(known->key, grant->key, HASH_SIZE);
+    hash_table_add(table, &known->link, SPAN(known->hash, HASH_SIZE), known);
 }
 
-/* Returns a new reference to the token's key, or sets an error reply. Needs `tokens_lock`. */
+/* Forgets a token that was verified with another key. Needs `tokens_lock`. */
+static bool is_verified(struct hash_table *table, const uint8_t hash[HASH_SIZE],
+                        const struct grant *grant)
+{
+    struct verified *known = hash_table_find(table, SPAN(hash, HASH_SIZE));
+    if (known == NULL || memcmp(known->key, grant->key, HASH_SIZE) == 0)
+        return known != NULL;
+    hash_table_remove(table, &known->link);
+    bytes_free(known);
+    return false;
+}
+
+/* Returns the token's key, which is borrowed, or sets an error reply. Needs `tokens_lock`. */
 static json_t *find_key(struct http_request *request, const struct jwt *jwt)
 {
     struct token_template *template = tokens_match(request->gateway->tokens, jwt->claims);
@@ -60,7 +66,7 @@ static json_t *find_key(struct http_request *request, const struct jwt *jwt)
     if (key != NULL) {
         memcpy(request->grant.line, template->digest, HASH_SIZE);
         jwt_key_digest(key, request->grant.key);
-        return json_incref(key);
+        return key;
     }
     bool misses_key = template != NULL && jwt_needs_new_key(jwt, template->keys);
     if (misses_key)
@@ -104,8 +110,7 @@ static void set_writer(struct http_request *request, const struct jwt *jwt)
     free(subject);
 }
 
-static void identify(struct http_request *request, struct span token, const uint8_t hash[HASH_SIZE],
-                     struct verified *known)
+static void identify(struct http_request *request, struct span token, const uint8_t hash[HASH_SIZE])
 {
     pthread_mutex_t *lock = &request->gateway->tokens_lock;
     uint64_t wall_ms = clock_wall_ns(NULL) / 1000000;
@@ -117,41 +122,60 @@ static void identify(struct http_request *request, struct span token, const uint
     }
     request->grant.until_ms = clock_now_ms() + 1000 * jwt.until_s - wall_ms;
     pthread_mutex_lock(lock);
-    json_auto_t *key = find_key(request, &jwt);
+    const json_t *key = find_key(request, &jwt);
+    bool is_known = key != NULL && is_verified(&request->gateway->verified, hash, &request->grant);
+    /* A copy, because jansson's reference counts do not order a free after other threads' reads. */
+    json_auto_t *copy = is_known ? NULL : json_deep_copy(key);
     pthread_mutex_unlock(lock);
-    if (key == NULL || !verify_once(request, &jwt, key, hash, known))
+    if (key == NULL)
         return;
+    if (!is_known && !jwt_is_signed(&jwt, copy)) {
+        deny(request, NOT_ACCEPTED);
+        return;
+    }
     pthread_mutex_lock(lock);
+    remember(&request->gateway->verified, hash, &request->grant);
     find_rights(request, &jwt);
     pthread_mutex_unlock(lock);
     if (request->rights != NULL)
         set_writer(request, &jwt);
 }
 
-/* Once rejected tokens have used up their share of a period, an address that has sent one of them
- * can use only tokens that are already verified, until the period ends. */
-void signed_tokens_check(struct http_request *request, struct span token)
+static bool identify_new(struct http_request *request, struct reader *reader)
 {
-    struct rejections *rejections = &request->gateway->rejections;
-    uint64_t period = clock_now_us() / PERIOD_US;
+    uint8_t hash[HASH_SIZE];
+    hash_span(bytes_span(&request->new_token), hash);
+    identify(request, bytes_span(&request->new_token), hash);
+    request->gateway->verifying--;
+    return true;
+}
+
+/* A waiting request holds its connection, so only about half of all connections may wait. */
+bool signed_tokens_check(struct http_request *request, struct span token)
+{
+    struct gateway *gateway = request->gateway;
     uint8_t hash[HASH_SIZE];
     hash_span(token, hash);
-    struct verified *known = hash_table_find(&request->gateway->verified, SPAN(hash, HASH_SIZE));
-    if (rejections->period != period)
-        *rejections = (struct rejections){.period = period};
-    bool *is_sender =
-        &rejections->senders[client_id_of_address(request->connection) % REJECTION_SENDERS];
-    if (known == NULL && *is_sender && rejections->wasted_us >= WASTED_MAX_US) {
-        http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
-                         "too many invalid tokens come from this address; try again later");
-        return;
+    pthread_mutex_lock(&gateway->tokens_lock);
+    bool is_known = hash_table_find(&gateway->verified, SPAN(hash, HASH_SIZE)) != NULL;
+    pthread_mutex_unlock(&gateway->tokens_lock);
+    /* libmicrohttpd aborts if it is stopped while a request is suspended. */
+    if (is_known || gateway_stops(gateway)) {
+        identify(request, token, hash);
+        return true;
     }
-    uint64_t start_us = clock_thread_us();
-    identify(request, token, hash, known);
-    if (request->rights != NULL)
-        return;
-    rejections->wasted_us += clock_thread_us() - start_us;
-    *is_sender = true;
+    request->client = client_id_of_address(request->connection);
+    if (gateway->verifying >= gateway->connections &&
+        read_pool_has_backlog(&gateway->verifier, request->client)) {
+        http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
+                         "too many tokens are waiting to be verified; try again later");
+        return true;
+    }
+    gateway->verifying++;
+    request->limits.at[HTTP_LIMIT_READ_THREADS] = 1;
+    bytes_assign(&request->new_token, token);
+    read_job_submit_to(request, &gateway->verifier, identify_new);
+    return false;
 }
 
 void signed_tokens_close(struct gateway *gateway)

@@ -33,14 +33,6 @@ struct kept_rollouts {
     struct ca_error error;
 };
 
-enum { REJECTION_SENDERS = 4096 };
-
-/* What rejected tokens have cost in the current period (signed_tokens.h). */
-struct rejections {
-    uint64_t period, wasted_us;
-    bool senders[REJECTION_SENDERS]; /* by the id of the address */
-};
-
 struct gateway {
     struct cluster_access access;
     struct http_loop loop;
@@ -64,9 +56,9 @@ struct gateway {
     pthread_mutex_t tokens_lock;
     struct tokens *tokens;        /* NULL if no tokens are used */
     struct cpu_activity activity; /* which tokens are active; protected by `tokens_lock` */
-    /* Of signed tokens. Only the thread of libmicrohttpd uses the first two. */
-    struct hash_table verified;
-    struct rejections rejections;
+    struct hash_table verified;   /* signed tokens; protected by `tokens_lock` */
+    struct read_pool verifier;    /* one thread, for the signed tokens that are not in `verified` */
+    _Atomic uint64_t verifying;   /* the requests that wait for it */
     _Atomic uint64_t key_sets_failed, key_set_age_s;
     struct gateway_counters counters;
     struct option_list cors_origins;

@@ -52,14 +52,6 @@ static void run_job(struct reader *reader, struct http_request *request)
     http_request_resume(request);
 }
 
-static bool has_backlog(struct read_pool *pool, uint64_t client)
-{
-    pthread_mutex_lock(&pool->lock);
-    bool is_waiting = fair_queue_has_waiting(&pool->queue, client);
-    pthread_mutex_unlock(&pool->lock);
-    return is_waiting;
-}
-
 /* Runs a job, and charges its CPU time to the token. If the token must be throttled, the thread
  * sleeps before it marks the job as finished, so that no other job of this client can start in its
  * place. */
@@ -72,8 +64,8 @@ static void run_counted_job(struct reader *reader, struct http_request *request)
     reader->node_cpu_us = 0;
     run_job(reader, request);
     uint64_t cost_us = clock_thread_us() - began_us + reader->node_cpu_us;
-    uint64_t pause_us =
-        cpu_limit_count_read(gateway, rights, percent, cost_us, has_backlog(reader->pool, client));
+    uint64_t pause_us = cpu_limit_count_read(gateway, rights, percent, cost_us,
+                                             read_pool_has_backlog(reader->pool, client));
     rights_release(rights);
     if (pause_us > 0)
         usleep((useconds_t)pause_us);
@@ -147,4 +139,12 @@ void read_pool_submit(struct read_pool *pool, struct http_request *request, http
     if (fair_queue_is_ready(&pool->queue))
         pthread_cond_signal(&pool->has_work);
     pthread_mutex_unlock(&pool->lock);
+}
+
+bool read_pool_has_backlog(struct read_pool *pool, uint64_t client)
+{
+    pthread_mutex_lock(&pool->lock);
+    bool is_waiting = fair_queue_has_waiting(&pool->queue, client);
+    pthread_mutex_unlock(&pool->lock);
+    return is_waiting;
 }

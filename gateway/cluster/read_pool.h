@@ -41,6 +41,9 @@ void read_pool_close(struct read_pool *pool);
  * returns true. */
 void read_pool_submit(struct read_pool *pool, struct http_request *request, http_job *job);
 
+/* Returns true if the client has a job that has not started. */
+bool read_pool_has_backlog(struct read_pool *pool, uint64_t client);
+
 /* Returns the reader's client handle, which is borrowed, or NULL if no memory or socket is
  * available. */
 struct ca *reader_handle(struct reader *reader);

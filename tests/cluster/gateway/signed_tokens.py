@@ -1,5 +1,5 @@
 """Signed tokens: what they permit, when they end, and where their keys come from."""
-import collections
+import contextlib
 import functools
 import http.client
 import http.server
@@ -12,8 +12,8 @@ import urllib.parse
 
 from kit.changes import write
 from kit.files import write_file
-from kit.gateway import (EVENTS, body_of, gauge, ids_of, new_token, node_and_gateway, read_until, send, token_flags,
-                         wait_consumers)
+from kit.gateway import (EVENTS, Gateway, body_of, gauge, ids_of, new_token, node_and_gateway, read_until, send,
+                         token_flags, wait_consumers)
 from kit.harness import check, wait_for
 from kit.issuer import Issuer, Key, bearer, encode, openssl
 
@@ -262,24 +262,37 @@ def test_a_flood_of_forged_tokens_does_not_stop_others(sandbox):
     point = der[der.index(b"\x04\x81\x85\x04") + 4:]
     slow.jwk = {"kid": slow.id, "kty": "EC", "crv": "P-521", "x": encode(point[:66]), "y": encode(point[66:132])}
     issuer.publish(issuer.key, slow)
-    _, gateway, admin = start(sandbox, issuer.line(*TENANT))
+    node, gateway, admin = start(sandbox, issuer.line(*TENANT))
     forged = slow.token(tenant="a", header={"alg": "ES512"}).rpartition(".")[0] + "." + encode(b"\1" * 132)
-    known, seen = issuer.token(tenant="a"), collections.Counter()
-    check(status_of(gateway, known) == 200, "before the flood")
-    flood, other = (http.client.HTTPConnection("127.0.0.1", gateway.port, 20, (address, 0))
-                    for address in ("127.0.0.1", "127.0.0.2"))
+    for turn in range(3):  # all come from one address, as they do behind a proxy
+        flood = [send(gateway, "/token", bearer(forged)) for _ in range(100)]
+        check([gateway.ask("GET", "/token", None, headers)[0]
+               for headers in (issuer.headers(tenant="a", jti=str(turn)), admin)] == [200] * 2, "the others")
+        for line in flood:
+            with line:
+                check(" 401 " in read_until(line, "\r\n"), "a forged token")
+    change = {"tags": ["shop/a/x"], "data": "x" * 200000}  # the body waits while its token is verified
+    gateway.write(change, **issuer.headers(tenant="a", jti="large"))
+    gateway.json("POST", "/changes", json.dumps(change), bearer(forged), 401)
 
-    def ask(line, headers):
-        line.request("GET", "/token", None, headers)
-        with line.getresponse() as reply:
-            reply.read()
-            return reply.status
-    while seen[429] < 20 and sum(seen.values()) < 20000:
-        status = ask(flood, bearer(forged))
-        seen[status] += 1
-        if status == 429:
-            fresh = issuer.headers(tenant="b", jti=str(seen[429]))
-            check([ask(flood, bearer(known)), ask(flood, admin), ask(other, fresh)] == [200] * 3, "the others")
-    flood.close()
-    other.close()
-    check(set(seen) == {401, 429}, "%r" % seen)
+    small = Gateway(sandbox, [node], *gateway.argv[5:], "--connections", "4", name="small")
+
+    def fills_the_queue():
+        flood = [send(small, "/token", bearer(forged)) for _ in range(40)]
+        other = http.client.HTTPConnection("127.0.0.1", small.port, 20, ("127.0.0.2", 0))
+        other.request("GET", "/token", None, issuer.headers(tenant="a", jti=os.urandom(8).hex()))
+        check(other.getresponse().status == 200, "another address")
+        statuses = {read_until(line, "\r\n").split()[1] for line in flood}
+        for line in (other, *flood):
+            line.close()
+        return statuses == {"401", "429"}
+    wait_for("a full queue", fills_the_queue)
+
+    def stops_during_a_flood():
+        with contextlib.suppress(OSError):
+            for _ in range(20):
+                send(gateway, "/token", bearer("a.b.c")).close()
+        return gateway.process.poll() is not None
+    gateway.process.terminate()
+    wait_for("the end", stops_during_a_flood, every=0)
+    check(gateway.process.returncode == 0, gateway.said())
