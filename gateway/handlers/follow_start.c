@@ -223,10 +223,10 @@ static bool resume_worker(struct start *start)
            prove_row(start, earlier);
 }
 
-static void warn_worker(const struct start *start)
+static void warn_worker(const struct start *start, bool knows_fork)
 {
     uint8_t record[FOLLOWED_MAX];
-    if (start->row.is_before_fork)
+    if (start->row.is_before_fork && !knows_fork)
         follow_stream_warn(start->request,
                            "its position was stored before a restore or failover, so the consumer "
                            "may have processed changes that were discarded");
@@ -242,6 +242,8 @@ static bool begin_worker(struct start *start)
     const struct params *params = &start->request->params;
     uint64_t oldest = sub_or_zero(start->stored.first_id, 1);
     bool wants_oldest = params->number[PARAM_OLDEST] != 0 && !start->has_id && !start->row.exists;
+    /* An id of this history comes from a stream that has already had the warning. */
+    bool knows_fork = start->has_id && start->id.cursor.history == start->head.history;
     if (!start->has_id)
         start->id = follow_worker_first_id(
             &start->row, wants_oldest ? oldest : params->number[PARAM_SINCE], &start->head);
@@ -249,7 +251,7 @@ static bool begin_worker(struct start *start)
         return false;
     start->id.filter = start->filter;
     start->id.until = 0;
-    warn_worker(start);
+    warn_worker(start, knows_fork);
     if (!send_first_page(start, false)) /* another trim may have moved the oldest change */
         return wants_oldest && is_gone(start) && postpone(start);
     /* A trimmed position cannot be stored, and the page has proved that nothing was missed. */

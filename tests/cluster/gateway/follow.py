@@ -204,6 +204,7 @@ def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
     restarted = Follower("tag=a&consumer=stopped").catch_up(gateway)
     restarted.acknowledge(gateway)
     check(restarted.ids() == [last] and "before a restore" in restarted.warnings[0], restarted.warnings)
+    same(len(restarted.catch_up(gateway).warnings), 1)  # a new connection does not repeat it
     same([name for name in workers if "consumer_before_fork" in findings(node, name)], ["hasty", "stopped"])
 
 
