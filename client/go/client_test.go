@@ -145,6 +145,7 @@ func TestAnEmptyChangeHasNoData(t *testing.T) {
 func TestConditions(t *testing.T) {
 	ctx, tags := begin(t)
 	change := Change{Key: "if/../a b+%?", Tags: tags, ContentType: "text/plain", Data: []byte("1")}
+	change.Type, change.Headers = 7, map[string]string{"n": "v"}
 	before, err := client.PrefixCursor(ctx, "if/")
 	expect(t, err, nil)
 	first, err := client.PutIfKey(ctx, Absent, change)
@@ -166,6 +167,19 @@ func TestConditions(t *testing.T) {
 	_, cursor, err = client.Get(ctx, change.Key)
 	expect(t, err, ErrNotFound)
 	_, err = client.PutIfKey(ctx, cursor, change)
+	expect(t, err, nil)
+}
+
+func TestAValueThatATokenHasWrittenCanBeUpdated(t *testing.T) {
+	ctx, _ := begin(t)
+	guarded := &Client{URLs: []string{os.Getenv("GUARDED")}, Token: func(context.Context) (string, error) {
+		return os.Getenv("TOKEN"), nil
+	}}
+	_, err := guarded.PutIfKey(ctx, Absent, Change{Key: "mine", Tags: []string{"mine"}})
+	expect(t, err, nil)
+	change, cursor, err := guarded.Get(ctx, "mine") // has the header http-client
+	expect(t, err, nil)
+	_, err = guarded.PutIfKey(ctx, cursor, change)
 	expect(t, err, nil)
 }
 

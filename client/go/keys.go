@@ -90,15 +90,13 @@ func mayHaveWritten(err error) bool {
 	return true
 }
 
-func (c *Client) write(ctx context.Context, r request, contentType string) (result Result, err error) {
+func (c *Client) write(ctx context.Context, path string, body []byte) (result Result, err error) {
 	var key [16]byte
 	if _, err := rand.Read(key[:]); err != nil {
 		return result, err
 	}
-	r.header = http.Header{"Idempotency-Key": {hex.EncodeToString(key[:])}}
-	if contentType != "" {
-		r.header.Set("Content-Type", contentType)
-	}
+	header := http.Header{"Idempotency-Key": {hex.EncodeToString(key[:])}, "Content-Type": {"application/json"}}
+	r := request{method: "POST", path: path, header: header, body: body}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeMax)
 	defer cancel()
 	isOpen := false
@@ -128,7 +126,7 @@ func (c *Client) post(ctx context.Context, path string, changes []Change) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	return c.write(ctx, request{method: "POST", path: path, body: body}, "application/json")
+	return c.write(ctx, path, body)
 }
 
 // Put writes the changes atomically and at most once. It tries for up to ten minutes. If it fails,
@@ -142,16 +140,7 @@ func (c *Client) PutIfPrefix(ctx context.Context, prefix, cursor string, changes
 	return c.post(ctx, "/changes?if-prefix="+url.QueryEscape(prefix+"="+cursor), changes)
 }
 
-// PutIfKey is like Put, but fails with ErrConflict unless the cursor is that of the newest change of
-// the key. The change cannot have Headers or a Type.
+// PutIfKey is like Put, but fails with ErrConflict unless the cursor is that of the newest change of the key.
 func (c *Client) PutIfKey(ctx context.Context, cursor string, change Change) (Result, error) {
-	if change.Key == "" || len(change.Headers) > 0 || change.Type != 0 {
-		return Result{}, errors.New("changeagent: PutIfKey needs a Key, and takes no Headers or Type; see PutIfPrefix")
-	}
-	query := url.Values{"if-key": {cursor}, "tag": change.Tags}
-	r := request{method: "PUT", path: "/keys/" + url.PathEscape(change.Key) + "?" + query.Encode(), body: change.Data}
-	if change.Delete {
-		r.method, r.body = "DELETE", nil
-	}
-	return c.write(ctx, r, change.ContentType)
+	return c.post(ctx, "/changes?if-key="+url.QueryEscape(cursor), []Change{change})
 }

@@ -187,22 +187,40 @@ static enum err encode_list(struct encoder *encoder, struct span list, char wron
     return ERR_NONE;
 }
 
-enum err change_encode_json(struct span text, const struct encode_options *options,
-                            struct bytes *body, char wrong[ENCODE_WRONG_MAX])
+/* Checks and trims `text`, and sets `list` as find_list does. */
+static enum err check_text(struct span *text, struct span *list, char wrong[ENCODE_WRONG_MAX])
 {
-    SCOPED(encoder) encoder = {.options = options};
     struct json_fault fault;
-    struct span list;
-    text = utf8_without_bom(text);
-    if (!json_check_changes(text, &fault)) {
+    *text = utf8_without_bom(*text);
+    if (!json_check_changes(*text, &fault)) {
         snprintf(wrong, ENCODE_WRONG_MAX, "the body is not JSON: %s (byte %zu)", fault.wrong,
                  fault.at + 1);
         return ERR_BAD_REQUEST;
     }
-    text = json_trim(text);
-    TRY(find_list(text, &list, wrong));
+    *text = json_trim(*text);
+    return find_list(*text, list, wrong);
+}
+
+enum err change_encode_json(struct span text, const struct encode_options *options,
+                            struct bytes *body, char wrong[ENCODE_WRONG_MAX])
+{
+    SCOPED(encoder) encoder = {.options = options};
+    struct span list;
+    TRY(check_text(&text, &list, wrong));
     TRY(list.size > 0 ? encode_list(&encoder, list, wrong) : encode_one(&encoder, text, wrong));
     write_body(&encoder, body);
+    return ERR_NONE;
+}
+
+enum err change_encode_first_key(struct span text, struct bytes *key, char wrong[ENCODE_WRONG_MAX])
+{
+    SCOPED(change_json) json = {0};
+    struct span list;
+    TRY(check_text(&text, &list, wrong));
+    if (list.size > 0 && !json_next_item(&list, &text))
+        return ERR_NONE;
+    TRY(change_json_read(&json, text, wrong));
+    bytes_append_span(key, json.change.key);
     return ERR_NONE;
 }
 

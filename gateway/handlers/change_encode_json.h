@@ -28,6 +28,10 @@ struct encode_options {
 MUST_USE enum err change_encode_json(struct span text, const struct encode_options *options,
                                      struct bytes *body, char wrong[ENCODE_WRONG_MAX]);
 
+/* Appends the key of the first change in `text` to `key`, or nothing if it has none. */
+MUST_USE enum err change_encode_first_key(struct span text, struct bytes *key,
+                                          char wrong[ENCODE_WRONG_MAX]);
+
 /* Like change_encode_json, but takes a single change as a struct instead of JSON. */
 MUST_USE enum err change_encode_one(const struct change *change,
                                     const struct encode_options *options, struct bytes *body,

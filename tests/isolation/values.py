@@ -186,6 +186,16 @@ class Draw:
                if key in names.A_KEYS and row.get("key") == key]
         return self.mostly(ids[-1:] or [0], [0, self.id()])
 
+    def first_key_version(self):
+        """Also chooses the key of the body."""
+        self.path_end = self.key()
+        return self.version()
+
+    def posted(self):
+        if "if-key" in self.query:
+            return dict(self.change(), key=self.path_end)
+        return self.one(self.change(), {"changes": self.changes()})
+
     def follow_id(self):
         """A forged id that fits the request's tags, at any stage of a copy."""
         digests = (hashlib.blake2b(tag.encode(), digest_size=32).digest() for tag in self.query["tag"])
@@ -314,6 +324,7 @@ PARAMETERS = {
     "ttl": among(9999, "1d"),  # play.py has keys that expire
     "if-prefix": lambda draw: "%s=%d" % (draw.prefix(), draw.id()),
     "if-key": lambda draw: draw.world.cursor(draw.query["base"] if "base" in draw.query else draw.version()),
+    "changes_write.if-key": lambda draw: draw.world.cursor(draw.first_key_version()),
     **each("id base", Draw.version),
     **each("from to", lambda draw: draw.one(draw.id(), draw.id(), draw.http_time())),
     **each("change rollback.to", Draw.id),
@@ -347,7 +358,7 @@ PATHS = {  # what stands for the final *
 }
 
 BODIES = {  # of routes other than GET
-    "changes_write": lambda draw: json.dumps(draw.one(draw.change(), {"changes": draw.changes()})),
+    "changes_write": lambda draw: json.dumps(draw.posted()),
     "key_write": among('{"a":1}', "[2]"),
     "value_write": among("edited"),
     "consumer_report": lambda draw: "the check failed" if "failed" in draw.query else "",

@@ -72,6 +72,9 @@ def test_cursors_in_conditions_of_the_gateway_and_the_libraries(sandbox: Sandbox
         for path in ("/keys/limits/rate?if-prefix=limits/=" + prefix, "/keys/limits/rate?if-key=" + key,
                      "/value?key=limits/rate&base=2&if-key=" + key):
             call(gateway, method, path, status=412)
+    call(gateway, "POST", "/changes?if-key=" + key, '{"changes":[{"key":"limits/rate"},{"key":"new"}]}', status=412)
+    for position, body in ("0", '{"data":1}'), ("0", '{"key":""}'), ("0", '{"changes":[]}'), ("ca1.x", '{"key":"a"}'):
+        call(gateway, "POST", "/changes?if-key=" + position, body, status=400)
     call(gateway, "PUT", "/keys/a?if-key=ca1.x", status=400)
     call(gateway, "PUT", "/keys/a?if-key=" + key, headers={"If-Match": "*"}, status=400)
     call(gateway, "PUT", "/value?key=a&base=0&if-key=" + key, status=400)
