@@ -97,17 +97,21 @@ static void find_rights(struct http_request *request, const struct jwt *jwt)
         deny(request, "the token lacks a claim that its permissions need, or it is too long");
 }
 
+static int add_to_hash(const char *text, size_t size, void *state)
+{
+    hash_add(state, SPAN(text, size));
+    return 0;
+}
+
 /* The subject is included so that the users of one tenant cannot suppress each other's writes. */
 static void set_writer(struct http_request *request, const struct jwt *jwt)
 {
-    char *subject = json_dumps(json_object_get(jwt->claims, "sub"), JSON_ENCODE_ANY);
     struct hash_state state;
     hash_begin(&state);
     hash_add(&state, SPAN(request->rights->salt, HASH_SIZE));
     hash_add_sized(&state, SPAN_TEXT(request->rights->name));
-    hash_add_sized(&state, SPAN_TEXT(subject != NULL ? subject : ""));
+    json_dump_callback(json_object_get(jwt->claims, "sub"), add_to_hash, &state, JSON_ENCODE_ANY);
     hash_end(&state, request->writer);
-    free(subject);
 }
 
 static void identify(struct http_request *request, struct span token, const uint8_t hash[HASH_SIZE])
