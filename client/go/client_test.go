@@ -142,6 +142,14 @@ func TestAnEmptyChangeHasNoData(t *testing.T) {
 	}), errStop)
 }
 
+func TestTextsThatAreNotUTF8AreRejected(t *testing.T) {
+	ctx, _ := begin(t)
+	for _, change := range []Change{{Key: "\xff"}, {Tags: []string{"\xc3", "\xa9"}}, {Headers: map[string]string{"n": "\xff"}}} {
+		_, err := client.Put(ctx, change)
+		equal(t, err != nil && strings.Contains(err.Error(), "UTF-8"), true)
+	}
+}
+
 func TestConditions(t *testing.T) {
 	ctx, tags := begin(t)
 	change := Change{Key: "if/../a b+%?", Tags: tags, ContentType: "text/plain", Data: []byte("1")}

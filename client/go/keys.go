@@ -6,10 +6,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"time"
+	"unicode/utf8"
 )
 
 // Absent is the cursor for PutIfKey of a key that must not exist.
@@ -111,6 +113,20 @@ func (c *Client) write(ctx context.Context, path string, body []byte) (result Re
 	return result, err
 }
 
+// checkTexts rejects bytes that encoding/json would silently replace.
+func (c Change) checkTexts() error {
+	texts := append([]string{c.Key, c.ContentType}, c.Tags...)
+	for name, value := range c.Headers {
+		texts = append(texts, name, value)
+	}
+	for _, text := range texts {
+		if !utf8.ValidString(text) {
+			return fmt.Errorf("changeagent: %.100q is not UTF-8; only Data can be binary", text)
+		}
+	}
+	return nil
+}
+
 func (c *Client) post(ctx context.Context, path string, changes []Change) (Result, error) {
 	type sent struct {
 		Change
@@ -118,6 +134,9 @@ func (c *Client) post(ctx context.Context, path string, changes []Change) (Resul
 	}
 	list := make([]sent, len(changes))
 	for i, change := range changes {
+		if err := change.checkTexts(); err != nil {
+			return Result{}, err
+		}
 		if list[i].Change = change; len(change.Data) == 0 {
 			list[i].Text = new(string)
 		}
