@@ -12,6 +12,8 @@
   start    all tenants get their 100 keys from a trimmed log without checkpoints, 750 at a time, and each copy is
            compared.
   gateway  the gateway's CPU for a change, beside an event stream with a token for each tenant.
+  follow   half as many users as the most tenants keep copies through /follow for --minutes, beside a writer. They come
+           and go, and renew their signed tokens. Each copy is compared at each `live`.
   poll     the node's CPU for an empty long poll by key prefix, beside 20 keys of each tenant.
   writes   the rate of three nodes against that of --against, and the rate of one node while it builds the index of
            100 keys for each of the most tenants.
@@ -41,9 +43,10 @@ from typing import Any
 
 import fleet_run
 import tenants_rivals
+import tenants_streams
 from fleet import exit_once
 from fleet_consumers import stop
-from fleet_meters import enter_namespace, process_cpu_s
+from fleet_meters import enter_namespace, peak_mb, process_cpu_s
 from fleet_processes import PATIENCE_S
 from rivals import systems
 from table import harness
@@ -359,6 +362,30 @@ def gateway(run: Run) -> None:
                           "CPU of the gateway: %.0f us" % cost_us)
 
 
+# ---- follow ---------------------------------------------------------------------------------
+
+
+def follow(run: Run) -> None:
+    most, count = run.options.tenants[-1], max(1, run.options.tenants[-1] // 2)
+    with run.node() as node, contextlib.closing(tenants_streams.Users(node, most, count)) as users:
+        pid, before, first_puts = users.gateway.process.pid, harness.status(node.node), users.counts["puts"]
+        seconds, _ = measure(node.cpu_s, users.fill)
+        run.state("%d streams of %d tenants: all are live" % (count, most), seconds, "s",
+                  "memory of the gateway: %.0f MB" % peak_mb([pid]))
+        users.waits_s.clear()
+        node_s = node.cpu_s()
+        seconds, gateway_s = measure(lambda: process_cpu_s(pid), lambda: users.come_and_go(60 * run.options.minutes))
+        run.state("  CPU of the gateway while users come and go", 100 * gateway_s / seconds, "%",
+                  "node: %.1f %%" % (100 * (node.cpu_s() - node_s) / seconds))
+        users.wait_until_exact()
+        run.state("  a new user has an exact copy, median", 1000 * statistics.median(users.waits_s), "ms",
+                  "longest: %.1f s; %s" % (max(users.waits_s), dict(users.counts)))
+        run.judge("  peak memory of the gateway", peak_mb([pid]), "MB", 400 if count <= 5000 else None, "")
+        puts, added = users.counts["puts"] - first_puts, harness.status(node.node)["commit_index"]
+        run.judge("  other entries in the log", added - before["commit_index"] - puts, "", 0,
+                  "beside %d puts" % puts)
+
+
 # ---- poll -----------------------------------------------------------------------------------
 
 
@@ -431,7 +458,7 @@ def writes(run: Run) -> None:
                       time.monotonic() - begin), at_least=True)
 
 
-ROWS = {row.__name__: row for row in (idle, waiting, entries, asleep, start, gateway, poll, writes)}
+ROWS = {row.__name__: row for row in (idle, waiting, entries, asleep, start, gateway, follow, poll, writes)}
 
 
 def read_options() -> argparse.Namespace:
@@ -443,6 +470,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--against", type=lambda text: Path(text).resolve(),
                         help="for `entries` and `writes`, a checkout in which `make all` has run")
     parser.add_argument("--seconds", type=int, default=10, help="of a measurement; default: 10")
+    parser.add_argument("--minutes", type=float, default=10, help="of `follow`; default: 10")
     parser.add_argument("--turns", type=int, default=8, help="of `writes`; default: 8")
     parser.add_argument("--keep", action="store_true", help="keep the logs of the servers and the clients")
     parser.add_argument("rows", nargs="*", help="default: all")
@@ -451,8 +479,8 @@ def read_options() -> argparse.Namespace:
         parser.error("the rows are " + ", ".join(ROWS))
     if not set(options.controls) <= set(tenants_rivals.RIVALS):
         parser.error("the controls are " + ", ".join(tenants_rivals.RIVALS))
-    if min(*options.tenants, options.seconds, options.turns) < 1:
-        parser.error("numbers must be at least 1")
+    if min(*options.tenants, options.seconds, options.turns) < 1 or options.minutes <= 0:
+        parser.error("numbers must be positive")
     options.rows = options.rows or list(ROWS)
     return options
 
@@ -466,7 +494,7 @@ def main() -> int:
         if system.program and not shutil.which(system.program):
             systems.install([system])
         print(system.version(), flush=True)
-    sign_up_to(run.options.tenants[-1])
+    sign_up_to(0 if run.options.rows == ["follow"] else run.options.tenants[-1])
     enter_namespace()
     for name in run.options.rows:
         begin = time.monotonic()
