@@ -3,10 +3,12 @@
 Each program takes the arguments ENDPOINT TAG COUNT, reads that many changes from the start of the log, and prints the
 seconds and the CPU seconds that this took, including the connection. An empty tag selects all changes. NATS is read by
 an ordered consumer, which sends no acknowledgments. The programs in C take a number of followers as a fourth argument.
-They then first print a line when each follower has a change.
+They then first print a line when each follower has a change. The ENDPOINT of the program in Go is a gateway's URL.
 """
+import contextlib
 import os
 import re
+import shutil
 import socket
 import statistics
 import subprocess
@@ -17,7 +19,7 @@ import uuid
 import msgpack
 import zmq
 from libraries import PROGRAMS, build_libraries, compile_program
-from systems import ROOT, Nats, Ours, OtherBuild, port_of, tool
+from systems import ROOT, Nats, Ours, OtherBuild, fetch, port_of, precise_cpu_seconds, tool
 
 CHANGES, TENANTS, BATCH = 500_000, 10, 1000
 TENANT = "t0"
@@ -115,6 +117,51 @@ def catch_up(system, language, is_tenant, detour):
         env=dict(os.environ, **system.tenant_environment if is_tenant else {}), timeout=600)
     seconds, cpu_seconds = map(float, output.split())
     return {"read_per_s": round(count / seconds), "client_cpu_us": round(1e6 * cpu_seconds / count, 1)}
+
+
+def build_worker(directory):
+    module = os.path.join(directory, "worker")
+    os.mkdir(module)
+    shutil.copy(os.path.join(PROGRAMS, "follow.go"), module)
+    with open(os.path.join(module, "go.mod"), "w") as file:
+        file.write("module worker\ngo 1.19\nrequire changeagent v0.0.0\nreplace changeagent => %s/client/go\n" % ROOT)
+    subprocess.run(["go", "build", "."], cwd=module, env=dict(os.environ, CGO_ENABLED="0", GOPROXY="off"), check=True)
+    return os.path.join(module, "worker")
+
+
+@contextlib.contextmanager
+def gateway_of(system, is_tenant):
+    """Yields the URL and the pid. A tenant's gateway has its certificate, so the node does the same as for C."""
+    address = "127.0.0.1:%d" % tool.free_ports(1)[0]
+    flags = ["--credentials", system.tenant_environment["CHANGEAGENT_CREDENTIALS"]] * is_tenant
+    with open(os.path.join(system.base, "gateway.log"), "ab") as log, subprocess.Popen(
+            [os.path.join(system.tool.BIN, "changeagent-gateway"), "--listen", address, "--endpoints",
+             system.endpoint(is_tenant, int), *flags], stderr=log) as gateway:
+        try:
+            tool.wait_for("the gateway", lambda: fetch("http://%s/ready" % address), every=0.1)
+            yield "http://" + address, gateway.pid
+        finally:
+            gateway.kill()
+
+
+def catch_up_as_worker(system, worker, is_tenant):
+    """Returns the rate, and the CPU time of all processes for each change. NATS is read by its client in C."""
+    def run(command, endpoint, **pids):
+        before = {name: precise_cpu_seconds(each) for name, each in pids.items()}
+        seconds, client_s = map(float, subprocess.check_output(
+            [*command, endpoint, TENANT * is_tenant, str(count)], timeout=600,
+            env=dict(os.environ, **system.tenant_environment if is_tenant else {})).split())
+        used = {name: precise_cpu_seconds(each) - before[name] for name, each in pids.items()} | {"client": client_s}
+        return {"read_per_s": round(count / seconds), "all_cpu_us": round(1e6 * sum(used.values()) / count, 2),
+                **{name + "_cpu_us": round(1e6 * used_s / count, 2) for name, used_s in used.items()}}
+    count = CHANGES // TENANTS if is_tenant else CHANGES
+    in_c = run(system.commands["C"], system.endpoint(is_tenant, int), server=system.pids())
+    if system.name != "ours":
+        return in_c
+    with gateway_of(system, is_tenant) as (url, pid):
+        in_go = run([worker], url, server=system.pids(), gateway=[pid])
+    return {**in_go, "c_all_cpu_us": in_c["all_cpu_us"],
+            "times_cpu_of_c": round(in_go["all_cpu_us"] / in_c["all_cpu_us"], 2)}
 
 
 def quiet_waits(system, process):

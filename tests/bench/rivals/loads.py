@@ -309,7 +309,7 @@ def libraries(options):
                               lambda system, load: writers[system.name].run(language, terms, is_validated, load))
 
 
-def consume(options):
+def consume(options, only_worker=False):
     def read(system, language, detour, is_tenant):
         writing = Load(FULL_SPEED, options.connections, options.size, FOREVER_S, 0)
         with in_background(system, writing) if is_tenant else contextlib.nullcontext():
@@ -332,6 +332,13 @@ def consume(options):
     with clusters(names, rivals=consuming.FOR_CONSUMERS) as systems:
         for system in systems:
             system.prepare(options.size, options.against if system.name == "other" else None)
+        if not options.against:
+            worker = consuming.build_worker(systems[0].base)
+            for whom, is_tenant in (("with all changes", False), ("as one of %d tenants" % consuming.TENANTS, True)):
+                yield row("a worker in Go catches up through the gateway %s; NATS in C" % whom, "read_per_s",
+                          consuming.catch_up_as_worker, worker, is_tenant)
+        if only_worker:
+            return
         yield from catch_ups("nearby", int, False)
         for round_trip_ms in (ROUND_TRIP_MS, LONG_ROUND_TRIP_MS):
             with far_away(round_trip_ms) as detour:
@@ -343,4 +350,5 @@ def consume(options):
 
 LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "polled-writes": polled_writes,
          "disk": disk, "distance": distance, "consume": consume, "catch-up": catch_up,
+         "worker": functools.partial(consume, only_worker=True),
          "watch": watches, "history": history, "libraries": libraries}

@@ -35,7 +35,7 @@ def use_release_build():
         return
     folder = os.path.join("build", "release", "bin")
     names = ["changeagent", "changeagentd"] + [
-        "changeagent-" + child for child in ("api", "consensus", "discovery", "storage")]
+        "changeagent-" + child for child in ("api", "consensus", "discovery", "gateway", "storage")]
     subprocess.run(["make", "-s", "-C", ROOT, "-j%d" % (os.cpu_count() or 1), "VARIANT=release"] +
                    [os.path.join(folder, name) for name in names], check=True, stdout=sys.stderr)
     tool.BIN = os.path.join(ROOT, folder)
@@ -61,6 +61,11 @@ def with_children(pids):
         if int(entry) in pids or int(fields[1]) in pids:
             found[int(entry)] = fields
     return found
+
+
+def precise_cpu_seconds(pids):
+    """Of these processes and their children, from their CPU clocks, whose ids are those of clock_getcpuclockid."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in with_children(pids))
 
 
 def sum_of(pids, file_name, field):
