@@ -520,3 +520,33 @@ func TestAMirrorShowsWholePutsAlthoughStreamsBreakWithinEvents(t *testing.T) {
 	expect(t, mirror.Err(), context.Canceled)
 	equal(t, streams.Load() > 4, true)
 }
+
+func TestOnlyTheLastMemberIsTakenForBinaryData(t *testing.T) {
+	decodeChange := func(object string) (change Change, err error) {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/event-stream")
+			fmt.Fprintf(w, "id: 1\ndata: %s\n\n", object)
+		}))
+		defer server.Close()
+		client := Client{URLs: []string{server.URL}}
+		err = client.Follow(context.Background(), Options{Current: true}, func(event Event) error {
+			change = event.Change
+			return io.EOF
+		})
+		return change, err
+	}
+	for object, want := range map[string]string{
+		`{"_id":1,"data_base64":"/wA="}`:                                          "\xff\x00",
+		`{"_id":1,"data_base64":"\/wA="}`:                                         "\xff\x00",
+		`{"_id":1,"headers":{"a":"b","data_base64":"YQ=="},"data_base64":"Yg=="}`: "b",
+		`{"_id":1,"data":{"a":1,"data_base64":"YQ=="}}`:                           `{"a":1,"data_base64":"YQ=="}`,
+		`{"_id":1,"data_text":",\"data_base64\":\"YQ==\"}"}`:                      `,"data_base64":"YQ=="}`,
+	} {
+		if change, err := decodeChange(object); err != io.EOF || change.ID != 1 || string(change.Data) != want {
+			t.Errorf("%s: got %+v, %v", object, change, err)
+		}
+	}
+	if _, err := decodeChange(`{"_id":1,"data_base64":"!"}`); err == io.EOF {
+		t.Error("invalid Base64 was accepted")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -85,15 +86,28 @@ type follower struct {
 	acks    *acks
 }
 
+// decodeChange overwrites its argument. It keeps binary data, which is the last member, away from
+// encoding/json, because that scans each byte twice.
+func decodeChange(object []byte) (_ Change, err error) {
+	var r received
+	before, rest, _ := bytes.Cut(object, []byte(`,"data_base64":"`))
+	if text, after, _ := bytes.Cut(rest, []byte(`"`)); string(after) == "}" {
+		data := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
+		if size, err := base64.StdEncoding.Decode(data, text); err == nil {
+			r.Data, object = data[:size], append(before, '}')
+		}
+	}
+	err = json.Unmarshal(object, &r)
+	return r.change(), err
+}
+
 // deliver passes one event of the gateway to the handler. An event without data only has a position.
 func (f *follower) deliver(event Event, data []byte) (err error) {
 	switch {
 	case len(data) == 0:
 		event.Kind = ""
 	case event.Kind == Changed:
-		var change received
-		err = json.Unmarshal(data, &change)
-		event.Change = change.change()
+		event.Change, err = decodeChange(data)
 	case event.Kind == Live:
 		var live struct{ Stale bool }
 		err = json.Unmarshal(data, &live)
