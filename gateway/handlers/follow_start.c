@@ -133,7 +133,11 @@ static bool open_start(struct start *start, struct http_request *request, struct
 static struct span encode_filter(const struct start *start, uint8_t record[FOLLOWED_MAX])
 {
     const struct texts *lists = start->request->params.lists;
-    const struct filter filter = {&lists[0], &lists[1], &lists[2]};
+    struct texts tags = lists[0];
+    const struct filter filter = {&tags, &lists[1], &lists[2]};
+    SCOPED(bytes) certificate = {0};
+    if (!stream_filter_own_tags(start->ca, "", &certificate, &tags))
+        return SPAN(record, 0);
     return SPAN(record, followed_encode(&filter, (struct span){0}, (struct span){0}, record));
 }
 

@@ -64,9 +64,7 @@ class Play:
                 if not any(choices.conflict(("filter", name), choice) for choice in self.scenario.choices.items())]
 
     def has_tags(self) -> bool:
-        """The gateway does not store the tags of its own certificate as a worker's filter."""
-        is_worker = self.scenario.choices["consumer"] == "gateway worker"
-        return "tags" in self.filter.options or bool(self.credentials.grants) and not is_worker
+        return "tags" in self.filter.options or bool(self.credentials.grants)
 
     def has_plain_tags(self) -> bool:
         return self.has_tags() and not self.filter.is_by_key

@@ -1,6 +1,7 @@
 #include "client/c/follow/stream_filter.h"
 
 #include "client/c/follow/stream.h"
+#include "client/private.h"
 #include "protocol/log/certificate.h"
 
 #include <assert.h>
@@ -12,17 +13,18 @@ static const char *certificate_of(const struct ca_follow *follow)
     return follow->topics.tags == 0 && text != NULL ? text : "";
 }
 
-/* Returns false if the certificate cannot be read. As in auth_narrow(), a permission by key needs
- * no tags. */
-static bool take_own_tags(struct ca_follow *follow, const char *text)
+/* As in auth_narrow(), a permission by key needs no tags. */
+bool stream_filter_own_tags(const struct ca *ca, const char *key, struct bytes *store,
+                            struct texts *tags)
 {
-    struct stream_filter *filter = &follow->filter;
     struct certificate own;
-    const char *reason, *key = follow->key[0] != 0 ? follow->key : follow->prefix;
-    if (certificate_read_text(SPAN_TEXT(text), &filter->certificate, &own, &reason) != ERR_NONE)
+    const char *reason, *text = credentials_renewal_certificate(ca);
+    if (tags->count > 0 || text == NULL || text[0] == 0)
+        return true;
+    if (certificate_read_text(SPAN_TEXT(text), store, &own, &reason) != ERR_NONE)
         return false;
     if (!own.read.all && !key_prefixes_cover(&own.read_keys, SPAN_TEXT(key)))
-        filter->tags = own.read.list;
+        *tags = own.read.list;
     return true;
 }
 
@@ -39,13 +41,14 @@ void stream_filter_update(struct ca_follow *follow)
     const struct topics *topics = &follow->topics;
     const struct filter terms = {&filter->tags, &topics->all_tags, &topics->no_tags};
     const char *text = certificate_of(follow);
+    const char *key = follow->key[0] != 0 ? follow->key : follow->prefix;
     assert(follow->request == NULL);
     bytes_close(&filter->certificate);
     *filter = (struct stream_filter){.is_set = true, .certificate.soft = true};
     memcpy(filter->signature, text, strnlen(text, sizeof filter->signature));
     for (uint32_t i = 0; i < topics->tags; i++)
         filter->tags.at[filter->tags.count++] = topics_tag(topics, i);
-    if (text[0] == 0 || take_own_tags(follow, text))
+    if (stream_filter_own_tags(follow->ca, key, &filter->certificate, &filter->tags))
         filter->size = followed_encode(&terms, SPAN_TEXT(follow->key), SPAN_TEXT(follow->prefix),
                                        filter->record);
 }

@@ -7,6 +7,7 @@ from kit.backups import backup, restore_in_place
 from kit.changes import write
 from kit.commands import CHANGEAGENT, execute
 from kit.consumers import incomplete_names, places, report
+from kit.credentials import patient_node, sign
 from kit.gateway import Gateway, call, new_token, node_and_gateway, send, token_flags
 from kit.harness import Failed, check, status, wait_for
 from kit.issuer import Issuer
@@ -288,3 +289,15 @@ def test_follow_lets_no_other_origin_create_a_consumer(sandbox):
     Follower("consumer=mail", {"Sec-Fetch-Site": "cross-site"}).fails(gateway, 403)
     Follower("current=true").fails(gateway, 400)
     same(places(node), {})
+
+
+def test_a_worker_without_tags_follows_those_of_the_gateways_certificate(sandbox):
+    node = patient_node(sandbox)
+    wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] == LEVEL)
+    sign(node, "shop", "--read", "a")
+    gateway = Gateway(sandbox, [], "--credentials", node.authority.file("shop"), api=node.api)
+    node.operator.put(tags=["a"], data="1")
+    Follower("consumer=shop.mail").catch_up(gateway).acknowledge(gateway)
+    for tag, code in (("b", 0), ("a", 4)):
+        change = node.operator.put(tags=[tag], data="2")["last_id"]
+        node.run("operator", "rollout", str(change), "--consumers", "shop.mail", code=code)
