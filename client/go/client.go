@@ -21,7 +21,7 @@ import (
 const (
 	silenceMax      = 40 * time.Second // a gateway sends something at least every 15 s
 	messageBytesMax = 8 << 20          // 1 MiB of data, if JSON escapes every byte
-	unauthorizedMax = 6                // attempts in a row, each with a new call of Token
+	unauthorizedMax = 9                // attempts in a row; they outlast the 5 s in which a gateway learns a new key
 )
 
 // A transport with its own dialer speaks only HTTP/1.1, which closes the connection of an abandoned
@@ -33,6 +33,8 @@ var defaultHTTP = &http.Client{Transport: &http.Transport{
 	MaxIdleConnsPerHost: 16,
 	IdleConnTimeout:     silenceMax,
 }}
+
+var newTimer = time.NewTimer // a test replaces it
 
 // A Client is safe for concurrent use. Do not change or copy it after its first use.
 type Client struct {
@@ -182,7 +184,7 @@ func (c *Client) retry(ctx context.Context, attempt func(turn uint32) error) err
 		if isReply {
 			wait += reply.retryAfter
 		}
-		timer := time.NewTimer(wait)
+		timer := newTimer(wait)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():

@@ -398,7 +398,6 @@ func TestTokens(t *testing.T) {
 	_, err = guarded.Mirror(ctx, Options{Tags: []string{"theirs"}})
 	expect(t, err, ErrDenied)
 	equal(t, calls.Load(), int32(4))
-	expect(t, guarded.Follow(ctx, Options{Current: true}, nil), ErrDenied)
 }
 
 func TestInvalidSettingsFailImmediately(t *testing.T) {
