@@ -22,6 +22,8 @@ export interface MirrorOptions {
   token?: () => string | Promise<string>;
   /** By default, those of the token. */
   tags?: string[];
+  /** The name under which the cluster stores the position of the last state that was shown. */
+  consumer?: string;
   /** Stops the mirror. */
   signal?: AbortSignal;
   /** Is called with the reason for each retry. The default is console.warn. */
@@ -39,8 +41,9 @@ export class GatewayError extends Error {
 type Fields = Partial<Record<"event" | "id" | "data", string>>;
 
 const SILENCE_MS = 40_000; // a gateway sends something at least every 15 s
+const STORE_MS_MAX = 5000;
 const EVENT_LENGTH_MAX = 8 << 20; // 1 MiB of data, if JSON escapes every byte
-const UNAUTHORIZED_MAX = 6; // attempts in a row, each with a new call of token()
+const UNAUTHORIZED_MAX = 9; // attempts in a row; they outlast the 5 s in which a gateway learns a new key
 
 const page = globalThis.document as Document | undefined; // a worker has none
 
@@ -54,25 +57,37 @@ function until(signal: AbortSignal | undefined, start: (done: () => void, ended:
   }).finally(() => ended.abort());
 }
 
-/** Yields the events of one connection, until it ends, the page is hidden, or the signal aborts. */
-async function* events(options: MirrorOptions, id: string): AsyncGenerator<Fields> {
+async function errorOf(reply: Response): Promise<GatewayError> {
+  const body = await reply.json().catch(() => null);
+  return new GatewayError(body?.error ?? `the reply has the status ${reply.status}`, reply.status, body?.code);
+}
+
+async function store(url: string, headers: Record<string, string>): Promise<void> {
+  const reply = await fetch(url, { method: "PUT", headers, signal: AbortSignal.timeout(STORE_MS_MAX) });
+  if (!reply.ok) throw await errorOf(reply);
+}
+
+/**
+ * Yields the events of one connection, until it ends, the page is hidden, or the signal aborts.
+ * A named mirror stores the id of a `live` event when the caller asks for the next event.
+ */
+async function* events(options: MirrorOptions, id: string, onRetry: (error: unknown) => void): AsyncGenerator<Fields> {
   const connection = new AbortController(), { signal } = connection;
   const close = () => connection.abort(), giveUp = () => connection.abort(new Error("the gateway is silent"));
   options.signal?.addEventListener("abort", close, { signal });
   page?.addEventListener("visibilitychange", close, { signal });
-  let timer = setTimeout(giveUp, SILENCE_MS);
+  let timer = setTimeout(giveUp, SILENCE_MS), storing = Promise.resolve(), shownId = "";
   try {
     const query = new URLSearchParams([["current", "true"], ...(options.tags ?? []).map(tag => ["tag", tag])]);
+    if (options.consumer) query.set("consumer", options.consumer);
+    const url = `${options.url.replace(/\/$/, "")}/follow?${query}`;
     const headers: Record<string, string> = { "Last-Event-ID": id };
     const token = Promise.resolve(options.token?.());
     await until(signal, done => void token.then(done, done));
     signal.throwIfAborted();
     if (options.token) headers.Authorization = `Bearer ${await token}`;
-    const reply = await fetch(`${options.url.replace(/\/$/, "")}/follow?${query}`, { headers, signal, cache: "no-store" });
-    if (!reply.ok || !reply.body) {
-      const body = await reply.json().catch(() => null);
-      throw new GatewayError(body?.error ?? `the reply has the status ${reply.status}`, reply.status, body?.code);
-    }
+    const reply = await fetch(url, { headers, signal, cache: "no-store" });
+    if (!reply.ok || !reply.body) throw await errorOf(reply);
     if (!reply.headers.get("Content-Type")?.startsWith("text/event-stream"))
       throw new GatewayError(`${reply.url} is not an event stream; check the URL of the gateway`, reply.status);
     const text = reply.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -84,7 +99,20 @@ async function* events(options: MirrorOptions, id: string): AsyncGenerator<Field
       if (rest.length > EVENT_LENGTH_MAX) throw new Error("an event is longer than any that a gateway sends");
       for (const event of whole) {
         signal.throwIfAborted();
-        yield Object.fromEntries(event.split("\n").map(line => line.split(/: (.*)/s)));
+        const fields: Fields = Object.fromEntries(event.split("\n").map(line => line.split(/: (.*)/s)));
+        yield fields;
+        if (!options.consumer || fields.event !== "live") continue;
+        const liveId = shownId = fields.id!;
+        storing = storing.then(async () => {
+          while (liveId === shownId && !signal.aborted) {
+            try {
+              return await store(url, { ...headers, "Last-Event-ID": liveId });
+            } catch (error) {
+              onRetry(error);
+              await until(signal, done => setTimeout(done, 1000));
+            }
+          }
+        });
       }
     }
   } catch (error) {
@@ -92,6 +120,7 @@ async function* events(options: MirrorOptions, id: string): AsyncGenerator<Field
   } finally {
     clearTimeout(timer);
     close();
+    await storing; // or a late PUT could erase the mark of an incomplete copy, which the next stream may set
   }
 }
 
@@ -104,7 +133,7 @@ async function* resumedEvents(options: MirrorOptions): AsyncGenerator<Fields> {
       continue;
     }
     try {
-      for await (const event of events(options, id)) {
+      for await (const event of events(options, id, onRetry)) {
         if (!event.id) continue;
         [id, failures, unauthorized] = [event.id, 0, 0];
         yield event;

@@ -1,7 +1,8 @@
 """The module in client/browser, in Chromium."""
 from kit.changes import keyed, write
+from kit.consumers import incomplete_names, places, wait_position
 from kit.gateway import Gateway, new_token, token_flags, wait_consumers
-from kit.harness import check
+from kit.harness import check, wait_for
 from kit.http_clients import Browser, isolate_for_browser, serve_page
 from kit.nodes import one_node, wait_level
 from kit.retention import trim_with_noise
@@ -20,7 +21,13 @@ run("aborted", {signal: stop.signal}, () => stop.abort());
 run("no token yet", {signal: stop.signal, token: () => new Promise(() => {})});
 run("throws", {}, async () => { throw new Error("mine"); });
 run("other tag", {tags: ["other"]});
-run("wrong token", {token: () => "wrong"});
+const waitReally = setTimeout;
+let waited = 0;
+const skipPause = () => globalThis.setTimeout = (done, ms) => {
+  [globalThis.setTimeout, waited] = [waitReally, waited + ms];
+  return waitReally(done);
+};
+run("wrong token", {token: () => "wrong", onRetry: skipPause}).then(() => say(`waited ${waited}`));
 run("no gateway", {url: "/"});
 const fetchReally = fetch, isFull = [true];
 globalThis.fetch = (address, options) =>
@@ -29,13 +36,40 @@ run("full proxy", {tags: ["app"]}, () => { throw new Error("shown"); });
 run("recovers", {token: () => ++calls === 1 ? Promise.reject(new Error("down")) : calls === 2 ? "wrong" : token()},
     rows => { throw new Error(JSON.stringify(rows.get("a").data)); });
 """
+# The first PUT is rejected. The stream breaks during the second, which is slow, and never reaches the gateway.
+NAMED = """
+const fetchReally = fetch, stream = new TransformStream(), broken = new AbortController();
+const pause = ms => new Promise(done => setTimeout(done, ms));
+let puts = 0;
+globalThis.fetch = async (address, options) => {
+  if (!options) return fetchReally(address);  // the token
+  say(options.method ?? "GET");
+  if (options.method === "PUT" && ++puts === 1) return new Response("{}", {status: 403});
+  if (options.method === "PUT" && puts === 2) {
+    broken.abort();
+    await pause(400);
+    say("PUT has ended");
+    return new Response("{}");
+  }
+  const reply = await fetchReally(address, options);
+  if (puts > 0) return reply;
+  reply.body.pipeTo(stream.writable, {signal: broken.signal, preventAbort: true}).catch(() => stream.writable.close());
+  return new Response(stream.readable, reply);
+};
+mirror({url: query.get("url"), token, consumer: "page", onRetry: error => say(`retry ${error.status}`)}, async rows => {
+  await pause(100);
+  if (rows.has("c")) throw new Error("cannot show c");
+  say(`shown ${[...rows.keys()]}`);
+}).catch(error => say(error.message));
+"""
 
 
 def start(sandbox, script):
     """Returns a node with the key `a`, a gateway, the headers for its metrics, and the address of the page."""
     isolate_for_browser()
     node = wait_level(one_node(sandbox), 9)
-    (header, line), (monitor, other) = new_token("page", "--read", "app"), new_token("monitor", "--monitor")
+    header, line = new_token("page", "--read", "app", "--report-as", "page")
+    monitor, other = new_token("monitor", "--monitor")
     origin = serve_page(script, lambda: header["Authorization"].split()[1])
     gateway = Gateway(sandbox, [node], "--cors-origins", origin, *token_flags(sandbox, line, other))
     write(node, keyed("a", "app"))
@@ -67,4 +101,19 @@ def test_a_browser_mirror_ends_only_for_a_lasting_reason(sandbox):
         for text in ("aborted: stopped", "no token yet: stopped", "throws: mine -", "other tag: 403 E_DENIED",
                      "wrong token: 401 E_DENIED", "no gateway: 200 -", "full proxy: shown -", "recovers: 1 -"):
             browser.wait_said(text)
+        waited = wait_for("the pauses", lambda: [text for text in browser.said() if text.startswith("waited")])[0]
+        check(9000 < float(waited.split()[1]) < 20000, waited)  # a gateway may need 5 s to learn a new key
         wait_consumers(gateway, 0, monitor)
+
+
+def test_a_named_browser_mirror_stores_only_what_it_has_shown(sandbox):
+    node, _, _, page = start(sandbox, NAMED)
+    with Browser(sandbox, page) as browser:
+        wait_for("a whole copy", lambda: "page" in places(node) and not incomplete_names(node), every=0.05)
+        shown = write(node, keyed("b", "app"))
+        wait_position(node, "page", shown)
+        write(node, keyed("c", "app"))
+        browser.wait_said("cannot show c")
+        check(browser.said() == ["GET", "shown a", "PUT", "retry 403", "PUT", "PUT has ended", "GET", "PUT",
+                                 "shown a,b", "PUT", "cannot show c"], browser.said())
+        check(places(node)["page"][0] == shown, places(node))

@@ -26,14 +26,14 @@ from kit.retention import trim_with_noise
 
 KEYS = 3000
 ROWS, ORDERS = "shop/acme/rows", "shop/acme/orders"
-COPY, GO, JAVA = ("gateway.app.acme." + name for name in ("copy", "go", "java"))
+COPY, CHROMIUM, GO, JAVA = ("gateway.app.acme." + name for name in ("copy", "chromium", "go", "java"))
 TENANT = "app/{tenant}", "--read", "shop/{tenant}/*", "--report-as", "gateway.app.{tenant}"
 PAGE = """
-mirror({url: query.get("url"), token, tags: ["%s"]}, rows => {
+mirror({url: query.get("url"), token, tags: ["%s"], consumer: "%s"}, rows => {
   const sum = [...rows].reduce((sum, [key, row]) => sum + (Number(key) + 1) * row.data, 0);
   say(`${rows.get("0")?.data} ${rows.size} ${sum}`);
 }).catch(error => say(`failed: ${error}`));
-""" % ROWS
+""" % (ROWS, CHROMIUM)
 
 
 class Gate:
@@ -166,6 +166,16 @@ class World:
             places(leader).get(name, [0])[0] >= last for name in names) and not incomplete_names(leader) & set(names),
             every=0.1)
 
+    def check_reports(self, change, are_whole):
+        """`rollout` counts only whole copies, and `doctor` names the others."""
+        at_leader = CHANGEAGENT, "-e", wait_leader(self.nodes).places()["api"]
+        findings = execute(*at_leader, "doctor", "-o", "ndjson").stdout.splitlines()
+        incomplete = "".join(line for line in findings if json.loads(line)["kind"] == "consumer_incomplete")
+        for name in COPY, CHROMIUM:
+            rollout = execute(*at_leader, "rollout", str(change), "--consumers", name, "--expect", "1")
+            check((rollout.returncode == 0) == are_whole, "rollout about %s: %s" % (name, rollout.stdout))
+            check((name not in incomplete) == are_whole, "doctor about %s: %s" % (name, findings))
+
     def check_all(self):
         with self.writing:
             self.put()
@@ -213,7 +223,7 @@ class World:
                 gate.cuts_reset = True
                 gate.is_open.set()
             wait_for("a reset of both copies", lambda: not any(gate.cuts_reset for gate in self.gates), every=0.05)
-            check(COPY in incomplete_names(wait_leader(self.nodes)), "half a copy is not marked as incomplete")
+            self.check_reports(1, are_whole=False)
             self.put(range(1, KEYS, 7))
             self.trim()
             for gate in self.gates:
@@ -267,4 +277,6 @@ def test_http_copies_stay_exact_and_workers_miss_nothing(sandbox):
             world.is_over.set()
         for loop in loops:
             loop.result()
-        world.wait_stored(world.put(), COPY, GO, JAVA)
+        last = world.put()
+        world.wait_stored(last, COPY, CHROMIUM, GO, JAVA)
+        world.check_reports(last, are_whole=True)
