@@ -44,11 +44,6 @@ static bool read_id(const struct http_request *request, struct follow_id *id)
     return true;
 }
 
-static uint64_t filter_of(const struct params *params)
-{
-    return follow_filter(&params->lists[0], params->number[PARAM_CURRENT] != 0);
-}
-
 /* ---- errors ---------------------------------------------------------------------------------- */
 
 static bool check(struct start *start, enum ca_code code)
@@ -117,11 +112,11 @@ static bool open_start(struct start *start, struct http_request *request, struct
                             .reader = reader,
                             .ca = reader_handle(reader),
                             .is_copy = request->params.number[PARAM_CURRENT] != 0,
-                            .is_named = params_has(&request->params, PARAM_CONSUMER),
-                            .filter = filter_of(&request->params)};
+                            .is_named = params_has(&request->params, PARAM_CONSUMER)};
     start->has_id = read_id(request, &start->id);
     if (start->ca == NULL)
         return postpone(start);
+    start->filter = follow_stream_filter(request, start->ca, start->is_copy);
     /* The head is read last, so that no stored position is beyond it. */
     if ((start->is_named && !read_row(start)) || !read_head(start))
         return false;
@@ -289,10 +284,19 @@ static bool store_id(struct start *start)
     return store_position(start, start->id.cursor.id, false);
 }
 
+static bool check_filter(const struct start *start)
+{
+    if (start->has_id && start->id.filter == start->filter)
+        return true;
+    http_reply_error(&start->request->reply, HTTP_CONFLICT, ERR_BAD_REQUEST,
+                     "Last-Event-ID: is missing, or belongs to a stream with other parameters");
+    return false;
+}
+
 static bool acknowledge(struct http_request *request, struct reader *reader)
 {
     struct start start;
-    if (open_start(&start, request, reader) && store_id(&start))
+    if (open_start(&start, request, reader) && check_filter(&start) && store_id(&start))
         bytes_append_span(&request->reply.body, SPAN_TEXT("{}\n"));
     else
         reply_failure(&start);
@@ -309,7 +313,7 @@ static bool check_params(struct http_request *request)
                key_params_reject(request, PARAM_CONSUMER, "is needed, unless current is true");
     if (params_has(params, PARAM_SINCE) || params->number[PARAM_OLDEST] != 0)
         return key_params_reject(request, PARAM_CURRENT, "cannot be combined with since or oldest");
-    /* The tags of the gateway's certificate would not be in the id, and they can change. */
+    /* The tags of the gateway's certificate can change while a copy loads. */
     return params->lists[0].count > 0 ||
            key_params_reject(request, PARAM_CURRENT,
                              "needs the parameter tag; for all keys, use GET /watch");
@@ -341,12 +345,5 @@ enum http_next follow_start(struct http_request *request)
 
 enum http_next follow_start_acknowledgment(struct http_request *request)
 {
-    struct follow_id id;
-    if (!allow(request))
-        return HTTP_REPLY;
-    if (read_id(request, &id) && id.filter == filter_of(&request->params))
-        return read_job_submit_linearizable(request, acknowledge);
-    http_reply_error(&request->reply, HTTP_CONFLICT, ERR_BAD_REQUEST,
-                     "Last-Event-ID: is missing, or belongs to a stream with other parameters");
-    return HTTP_REPLY;
+    return allow(request) ? read_job_submit_linearizable(request, acknowledge) : HTTP_REPLY;
 }

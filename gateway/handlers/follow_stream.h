@@ -1,8 +1,8 @@
 /* follow_stream.h - sends the events of GET /follow from a given id on.
  *
  * Whether a follower resumes, is reset or fails is decided only when its stream begins
- * (follow_start.h). A stream that meets a trim or a new history later sends its position, and ends.
- */
+ * (follow_start.h). A stream that later meets a trim, a new history or other tags in the gateway's
+ * certificate sends its position, and ends. */
 #ifndef GATEWAY_HANDLERS_FOLLOW_STREAM_H
 #define GATEWAY_HANDLERS_FOLLOW_STREAM_H
 
@@ -12,9 +12,13 @@
 enum follow_page {
     FOLLOW_PAGE_SENT,
     FOLLOW_PAGE_EARLY,  /* the node lags, or builds its index of current values */
-    FOLLOW_PAGE_FORKED, /* the history of the stream has ended */
+    FOLLOW_PAGE_FORKED, /* the history or the filter of the stream has ended */
     FOLLOW_PAGE_FAILED, /* see the error */
 };
+
+/* Returns follow_filter of the request's tags, or else of those in the certificate of `ca`. */
+uint64_t follow_stream_filter(const struct http_request *request, const struct ca *ca,
+                              bool is_copy);
 
 /* Makes a stream the reply to the request. The caller continues with event_stream_begin. */
 void follow_stream_open(struct http_request *request);

@@ -291,13 +291,29 @@ def test_follow_lets_no_other_origin_create_a_consumer(sandbox):
     same(places(node), {})
 
 
-def test_a_worker_without_tags_follows_those_of_the_gateways_certificate(sandbox):
+def tenant_gateway(sandbox):
     node = patient_node(sandbox)
     wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] == LEVEL)
     sign(node, "shop", "--read", "a")
-    gateway = Gateway(sandbox, [], "--credentials", node.authority.file("shop"), api=node.api)
+    return node, Gateway(sandbox, [], "--credentials", node.authority.file("shop"), api=node.api)
+
+
+def test_a_worker_without_tags_follows_those_of_the_gateways_certificate(sandbox):
+    node, gateway = tenant_gateway(sandbox)
     node.operator.put(tags=["a"], data="1")
     Follower("consumer=shop.mail").catch_up(gateway).acknowledge(gateway)
     for tag, code in (("b", 0), ("a", 4)):
         change = node.operator.put(tags=[tag], data="2")["last_id"]
         node.run("operator", "rollout", str(change), "--consumers", "shop.mail", code=code)
+
+
+def test_a_running_worker_is_warned_when_the_gateways_certificate_gets_more_tags(sandbox):
+    node, gateway = tenant_gateway(sandbox)
+    node.operator.put(tags=["a"], data="1")
+    worker = Follower("consumer=shop.mail").catch_up(gateway)
+    worker.acknowledge(gateway)
+    node.operator.put(tags=["b"], data="missed")
+    sign(node, "shop", "--read", "a", "--read", "b")
+    worker.acknowledge(gateway, 409)  # it would store the new tags, and so prevent the warning
+    worker.until(None).catch_up(gateway).acknowledge(gateway)
+    same(len(worker.warnings), 1)
