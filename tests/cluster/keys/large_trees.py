@@ -258,7 +258,6 @@ def test_large_file_is_released_in_stages(sandbox: Sandbox) -> None:
 
 
 def test_large_tree_is_published_changed_and_rolled_back_with_one_switch_each(sandbox: Sandbox) -> None:
-    """`make bench-fleet FLEET=zoneinfo` does the same with a file of 100 MB."""
     shell, source, reloads = Shell(sandbox), Path(sandbox.dir, "source"), Path(sandbox.dir, "reloads")
     first = {**read_tree(shutil.copytree("/usr/share/zoneinfo", source, ignore=shutil.ignore_patterns("localtime"))),
              "geo.db": noise(6 << 20)}
