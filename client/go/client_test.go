@@ -178,6 +178,14 @@ func TestConditions(t *testing.T) {
 	expect(t, err, nil)
 }
 
+func TestAWrongURLIsNotAnAbsentKey(t *testing.T) {
+	ctx, _ := begin(t)
+	_, cursor, err := (&Client{URLs: []string{client.URLs[0] + "/v2"}}).Get(ctx, "any")
+	if err == nil || errors.Is(err, ErrNotFound) || cursor != "" {
+		t.Fatal(cursor, err)
+	}
+}
+
 func TestAValueThatATokenHasWrittenCanBeUpdated(t *testing.T) {
 	ctx, _ := begin(t)
 	guarded := &Client{URLs: []string{os.Getenv("GUARDED")}, Token: func(context.Context) (string, error) {

@@ -29,6 +29,7 @@ type Error struct {
 	Code    string `json:"code"`    // such as E_LIMIT
 	Outcome string `json:"outcome"` // of this attempt of a write: none, final or open
 	Message string `json:"error"`
+	NoRoute bool   `json:"noRoute"` // the URL is wrong
 
 	retryAfter time.Duration
 }
@@ -40,7 +41,7 @@ func (e *Error) Error() string {
 // Is maps the status to the errors of this package.
 func (e *Error) Is(target error) bool {
 	kinds := map[int]error{401: ErrDenied, 403: ErrDenied, 404: ErrNotFound, 410: ErrGone, 412: ErrConflict}
-	return e.Code != "" && kinds[e.Status] == target
+	return e.Code != "" && !e.NoRoute && kinds[e.Status] == target
 }
 
 // isTemporary includes 401, because the next token may be valid, and the 500 of a proxy that is full.

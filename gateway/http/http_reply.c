@@ -85,6 +85,17 @@ void http_reply_error(struct http_reply *reply, enum http_status status, enum er
     json_out_end_line(&json, '}');
 }
 
+void http_reply_no_route(struct http_reply *reply, const char *prefix)
+{
+    char sentence[SENTENCE_MAX];
+    snprintf(sentence, sizeof sentence,
+             "there is nothing at this address; GET %s/ lists the routes", prefix);
+    struct json_out json =
+        begin_error(reply, HTTP_NOT_FOUND, sentence, err_name(ERR_NOT_FOUND), "none");
+    json_out_flag(&json, "noRoute", true);
+    json_out_end_line(&json, '}');
+}
+
 static const struct {
     enum err err;
     enum http_status status;

@@ -90,6 +90,9 @@ void http_reply_add(struct http_reply *reply, const char *format, ...)
 void http_reply_error(struct http_reply *reply, enum http_status status, enum err err,
                       const char *format, ...) __attribute__((format(printf, 4, 5)));
 
+/* Replaces the reply with the error for an unknown path. All routes begin with `prefix`. */
+void http_reply_no_route(struct http_reply *reply, const char *prefix);
+
 /* Replaces the reply with an error from the client library. Set `is_write` if the request was a
  * write, whose outcome may be unknown. */
 void http_reply_client_error(struct http_reply *reply, const struct ca_error *error, bool is_write);
