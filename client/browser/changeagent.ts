@@ -97,9 +97,11 @@ async function* events(options: MirrorOptions, id: string, onRetry: (error: unkn
       const whole = (rest + part.value).split("\n\n");
       rest = whole.pop()!;
       if (rest.length > EVENT_LENGTH_MAX) throw new Error("an event is longer than any that a gateway sends");
-      for (const event of whole) {
+      const received: Fields[] = whole.map(event => Object.fromEntries(event.split("\n").map(line => line.split(/: (.*)/s))));
+      const newestLive = received.filter(fields => fields.event === "live").pop();
+      for (const fields of received) {
         signal.throwIfAborted();
-        const fields: Fields = Object.fromEntries(event.split("\n").map(line => line.split(/: (.*)/s)));
+        if (fields.event === "live" && fields !== newestLive) continue; // or a slow caller would lag ever more
         yield fields;
         if (!options.consumer || fields.event !== "live") continue;
         const liveId = shownId = fields.id!;
@@ -150,7 +152,8 @@ async function* resumedEvents(options: MirrorOptions): AsyncGenerator<Fields> {
 }
 
 /**
- * Calls `show` with a new Map for each complete state, which never has half a put. Resolves when the signal aborts.
+ * Calls `show` with a new Map for each complete state, which never has half a put. If `show` is slow, it skips states.
+ * Resolves when the signal aborts.
  * Rejects if `show` throws, or with a GatewayError if the gateway rejects the stream permanently.
  *
  * A hidden page gives up its connection, because a browser has only six for a server that speaks HTTP/1.1.

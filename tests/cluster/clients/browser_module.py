@@ -12,6 +12,12 @@ const name = query.get("name");
 document.onvisibilitychange = () => say(`${name} is ${document.visibilityState}`);
 mirror({url: query.get("url"), token}, rows => say(`${name}: ${[...rows.keys()].sort()}`));
 """
+SLOW = """
+let release;
+const released = new Promise(done => release = done), options = {url: query.get("url"), token};
+mirror(options, rows => (say(`fast ${rows.size}`), rows.size === 9 && release()));
+mirror(options, rows => (say(`slow ${rows.size}`), released));
+"""
 ENDINGS = """
 const url = query.get("url"), stop = new AbortController();
 const run = (name, options, show = () => {}) => mirror({url, token, ...options}, show).then(
@@ -117,3 +123,14 @@ def test_a_named_browser_mirror_stores_only_what_it_has_shown(sandbox):
         check(browser.said() == ["GET", "shown a", "PUT", "retry 403", "PUT", "PUT has ended", "GET", "PUT",
                                  "shown a,b", "PUT", "cannot show c"], browser.said())
         check(places(node)["page"][0] == shown, places(node))
+
+
+def test_a_slow_browser_mirror_skips_outdated_states(sandbox):
+    node, _, _, page = start(sandbox, SLOW)
+    with Browser(sandbox, page) as browser:
+        browser.wait_said("slow 1")
+        for size in range(2, 10):
+            write(node, keyed(str(size), "app"))
+            browser.wait_said("fast %d" % size)
+        browser.wait_said("slow 9")
+        check(sum(text.startswith("slow") for text in browser.said()) < 9, browser.said())
