@@ -1,12 +1,10 @@
 /* fleet_watchers.c - many named watchers in one process, each with its own handle and connections.
  *
- *     fleet_watchers plain NAME COUNT PREFIX ENDPOINT...
  *     fleet_watchers signed FIRST COUNT FILES CREDENTIALS ENDPOINT...
  *     fleet_watchers single FIRST COUNT DIGEST CREDENTIALS ENDPOINT...
  *
- * Plain watchers are called NAME.0, NAME.1 and so on, and each knows one of the endpoints. Signed
- * watchers are numbered from FIRST, and know all endpoints. Number 7 is called w7, uses the file
- * CREDENTIALS/w7.cred, and compares what it gets with the directory FILES; see fleet_content.h.
+ * Signed watchers are numbered from FIRST, and know all endpoints. Number 7 is called w7, uses the
+ * file CREDENTIALS/w7.cred, and compares what it gets with the directory FILES (fleet_content.h).
  * Single watchers are signed, too, but expect one value, whose SHA-256 is given in hexadecimal.
  * Each prints a line `synced` for its first state, and a line `value` whenever it gets the value.
  * All acknowledge every state immediately, and run until the process is killed. */
@@ -43,14 +41,6 @@ static void watch_prefix(struct watcher *watcher, const char *prefix)
 {
     const struct ca_watch_options options = {.prefix = prefix, .consumer = watcher->name};
     require(ca_watch_open(watcher->ca, &options, &watcher->watch) == CA_OK, "cannot open a watch");
-}
-
-static void open_plain(struct watcher *watcher, size_t slot, int argc, char **argv)
-{
-    const char *endpoint = argv[5 + slot % ((size_t)argc - 5)];
-    snprintf(watcher->name, sizeof watcher->name, "%s.%zu", argv[2], slot);
-    require(ca_open(&endpoint, 1, NULL, &watcher->ca) == CA_OK, "cannot open a handle");
-    watch_prefix(watcher, argv[4]);
 }
 
 static struct ca_bytes value_of(void *owner, struct ca_bytes key, uint64_t *id)
@@ -141,8 +131,7 @@ int main(int argc, char **argv)
     static struct content content;
     bool is_signed = argc >= 7 && strcmp(argv[1], "signed") == 0;
     bool is_single = argc >= 7 && strcmp(argv[1], "single") == 0;
-    require(is_signed || is_single || (argc >= 6 && strcmp(argv[1], "plain") == 0),
-            "wrong arguments; see tests/bench/fleet_watchers.c");
+    require(is_signed || is_single, "wrong arguments; see tests/bench/fleet_watchers.c");
     size_t count = strtoul(argv[3], NULL, 10);
     struct watcher *watchers = bytes_zeroed(count, sizeof *watchers);
     int epoll = epoll_create1(0);
@@ -152,7 +141,7 @@ int main(int argc, char **argv)
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = &watchers[i]};
         watchers[i].content = is_signed ? &content : NULL;
         watchers[i].digest = is_single ? argv[4] : NULL;
-        (is_signed || is_single ? open_signed : open_plain)(&watchers[i], i, argc, argv);
+        open_signed(&watchers[i], i, argc, argv);
         require(epoll_ctl(epoll, EPOLL_CTL_ADD, ca_fd(watchers[i].ca), &event) == 0,
                 "epoll_ctl failed");
     }
