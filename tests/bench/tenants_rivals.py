@@ -37,9 +37,8 @@ class Nats(systems.Nats):
         return self.ports[0][0]
 
     def is_up(self) -> bool:
-        stream = json.dumps({"name": "S", "subjects": ["s.>"], "storage": "file"})
         return ("Server is ready" in Path(self.base, "0.log").read_text()
-                and "created" in self.ask("$JS.API.STREAM.CREATE.S", stream))
+                and "created" in self.ask("$JS.API.STREAM.CREATE.S", json.dumps(self.stream)))
 
     @classmethod
     def subscribe(cls, name: str) -> tuple[bytes, bytes]:

@@ -3,6 +3,16 @@
 
 #include <nats/nats.h>
 
+enum { PATIENCE_MS = 60000 };
+
+static void check(natsStatus status)
+{
+    if (status == NATS_OK)
+        return;
+    (void)fprintf(stderr, "follow_nats: %s\n", nats_GetLastError(NULL));
+    _Exit(1);
+}
+
 static void *follow_stream(void *owner)
 {
     struct followers *all = owner;
@@ -10,20 +20,20 @@ static void *follow_stream(void *owner)
     jsCtx *stream;
     natsSubscription *subscription;
     natsMsg *message;
+    jsOptions patience;
     jsSubOptions options;
     char subject[64];
-    if (jsSubOptions_Init(&options) != NATS_OK)
-        _Exit(1);
+    check(jsOptions_Init(&patience));
+    patience.Wait = PATIENCE_MS; /* the followers that have started keep the server busy */
+    check(jsSubOptions_Init(&options));
     (void)snprintf(subject, sizeof subject, "s.%s", all->tag[0] != '\0' ? all->tag : ">");
     options.Ordered = true;
-    if (natsConnection_ConnectTo(&connection, all->endpoint) != NATS_OK ||
-        natsConnection_JetStream(&stream, connection, NULL) != NATS_OK ||
-        js_SubscribeSync(&subscription, stream, subject, NULL, &options, NULL) != NATS_OK ||
-        natsSubscription_SetPendingLimits(subscription, -1, -1) != NATS_OK)
-        _Exit(1);
+    check(natsConnection_ConnectTo(&connection, all->endpoint));
+    check(natsConnection_JetStream(&stream, connection, &patience));
+    check(js_SubscribeSync(&subscription, stream, subject, NULL, &options, NULL));
+    check(natsSubscription_SetPendingLimits(subscription, -1, -1));
     for (unsigned long number = 1; number <= all->changes; number++) {
-        if (natsSubscription_NextMsg(&message, subscription, 60000) != NATS_OK)
-            _Exit(1);
+        check(natsSubscription_NextMsg(&message, subscription, PATIENCE_MS));
         natsMsg_Destroy(message);
         followers_on_change(all, number);
     }

@@ -201,6 +201,8 @@ class EtcdForManyKeys(Etcd):
 class Nats(Rival):
     name, packages, durable = "nats", ["nats-server", "libnghttp2-dev"], "NOTHING synced before the reply (every 2 min)"
     program = "nats-server"
+    # Without a limit of its own, a stream of NATS 2.15 takes 1000 consumers.
+    stream = {"name": "S", "subjects": ["s.>"], "storage": "file", "max_consumers": 1_000_000}
 
     def command(self, number):
         path = os.path.join(self.base, "%d.conf" % number)
@@ -230,8 +232,7 @@ class Nats(Rival):
         if not all('"ok"' in fetch("http://127.0.0.1:%d/healthz" % ports[2]) for ports in self.ports):
             return False
         try:
-            self.ask("$JS.API.STREAM.CREATE.S", json.dumps({"name": "S", "subjects": ["s.>"], "num_replicas": 3,
-                                                            "storage": "file"}))
+            self.ask("$JS.API.STREAM.CREATE.S", json.dumps({**self.stream, "num_replicas": 3}))
             return self.leader() != 0
         except OSError:
             return False
