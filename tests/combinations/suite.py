@@ -17,7 +17,7 @@ from play import Play
 from product import Product
 from seeds import Result, Suite
 
-LONG_RUN = 2000  # with this many seeds, every feasible pair must occur
+LONG_RUN = 2500  # with this many seeds, every feasible pair must occur
 SEARCHED_MAX = 50000  # seeds, for --having
 Details = collections.namedtuple("Details", "kind occurred")  # kind is None if the seed passed
 
