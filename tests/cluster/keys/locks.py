@@ -6,6 +6,7 @@ import pty
 import select
 import signal
 
+from kit.changes import changes_of
 from kit.commands import CHANGEAGENT, cli, execute
 from kit.credentials import Node
 from kit.files import read_bytes
@@ -150,6 +151,22 @@ def test_lock_gives_its_command_the_terminal(sandbox):
     check(holder.wait(PATIENCE_S) == 128 + signal.SIGINT, "Ctrl-C: %r" % holder.returncode)
     os.close(master)
     os.close(slave)
+
+
+def test_lock_keeps_its_command_running_beyond_the_ttl(sandbox):
+    """Six writes take longer than the TTL. A slow machine can miss a renewal, so the TTL grows with each attempt."""
+    node = one_node(sandbox)
+    for ttl in "1s", "3s", "9s":
+        before = len(changes_of(node))
+        holder = start_lock(sandbox, [node], "until [ -e finish.%s ]; do sleep 0.1; done" % ttl, "--ttl", ttl)
+        wait_for("the renewals", lambda holder=holder, before=before:
+                 holder.poll() is not None or len(changes_of(node)) > before + 6, every=0.1)
+        touch(sandbox, "finish." + ttl)
+        if holder.wait(PATIENCE_S) == 0:
+            break
+    check(holder.returncode == 0, "it exited with %r" % holder.returncode)
+    writes = [change.get("headers", {}) for change in changes_of(node)[before:] if not change.get("delete")]
+    check(all(headers == writes[0] for headers in writes), "a renewal differs from the first write: %r" % writes)
 
 
 def test_lock_stops_its_command_when_it_is_lost(sandbox):

@@ -45,6 +45,13 @@ def test_rollback_continues_if_only_keys_with_a_ttl_have_changed(sandbox: Any) -
     def renew() -> None:
         shell.put("t/leader", "job", "--ttl", "1h")
         shell.run("delete", "t/released")
+
+    def edit_between_renewals() -> None:
+        shell.put("t/released", "job", "--ttl", "1h")
+        shell.put("t/same", "1")
+        shell.put("t/leader", "job", "--ttl", "1h")
+    same(shell.ask_on_terminal(words, b"y\n", edit_between_renewals)[0], 10)
+    shell.run("delete", "t/same")
     same(shell.ask_on_terminal(words, b"y\n", renew)[0], 0)
     same((sorted(shell.state()), shell.run("get", "t/a", "--raw")), (["t/a", "t/leader", "t/same"], "1"))
 

@@ -1,16 +1,22 @@
 """What a staged release and a large publish do when a machine, the publisher or the cluster fails."""
+import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
+from typing import Any
 
+import msgpack
 from kit.backups import restore_in_place
 from kit.commands import command
 from kit.files import text_of
 from kit.gate import Gate
 from kit.harness import TESTS, Sandbox, check, tool, wait_for
-from kit.stages import Fleet, staged, start_fleet, version
+from kit.nodes import cluster_and_leader, wait_level
+from kit.releases import LEVEL
+from kit.stages import Fleet, Machine, staged, start_fleet, version
 
 V1, V2, V3 = version("v1"), version("v2"), version("v3")
 
@@ -76,7 +82,24 @@ signal.pause()
 """
 
 
+def start_trial_without_a_majority(sandbox: Sandbox) -> Machine:
+    """Returns a canary whose publisher is gone, and whose node still answers, but with stale data."""
+    cluster, node = cluster_and_leader(sandbox, 2)
+    fleet = Fleet(sandbox, wait_level(node, LEVEL), "lonely")
+    fleet.interval = "1s"
+    fleet.publish(V1)
+    canary = fleet.add("edge.canary").start()
+    canary.check_reloads("v1")
+    publisher = fleet.start_publisher(V2, *staged(1, bake="1h"))
+    canary.wait_event("healthy", "v2")
+    publisher.kill()
+    next(other for other in cluster.nodes if other is not node).kill()
+    return canary
+
+
 def test_a_change_that_cuts_the_canary_off_is_reverted(sandbox: Sandbox) -> None:
+    """The revert takes 30 s, so a canary that is cut off in another way waits at the same time."""
+    lonely = start_trial_without_a_majority(sandbox)
     fleet, port = start_fleet(sandbox, ["edge.b", "edge.c"]), tool.free_ports(1)[0]
     relay = sandbox.run([sys.executable, "-B", "-c", RELAY, fleet.endpoint, str(port)], cwd=TESTS)
     canary = fleet.add("edge.canary")
@@ -93,6 +116,8 @@ def test_a_change_that_cuts_the_canary_off_is_reverted(sandbox: Sandbox) -> None
     for machine in fleet.machines[:2]:
         machine.check_reloads("v1", "v3")
     fleet.check_published("v1", "v3")
+    lonely.check_reloads("v1", "v2", "v1")
+    check("no contact with the cluster" in text_of(lonely.fleet.home / "edge.canary.log"), "it had another cause")
 
 
 def test_a_release_leaves_out_machines_that_are_new_offline_or_unhealthy(sandbox: Sandbox) -> None:
@@ -221,3 +246,39 @@ def test_updates_wait_behind_the_marker_of_a_writer_that_has_stopped(sandbox: Sa
     for machine in fleet.machines:
         machine.wait_live(V1)
     check_reloads(fleet, "v1 v2 v5 v6 v1", "v1 v2 v5 v6 v1")
+
+
+class Recorder(Gate):
+    """Collects the reads that pass, of those kinds that can be linearizable."""
+
+    def __init__(self, endpoint: str) -> None:
+        self.reads: list[dict[str, Any]] = []
+        super().__init__(endpoint, lambda: False)
+
+    def admits(self) -> bool:
+        data = self.pending
+        for found in re.finditer(b"[\x80-\x8f]\xa4verb.(get|head|scan|list|consumer_page)", data, re.DOTALL):
+            (unpacker := msgpack.Unpacker(unicode_errors="replace")).feed(data[found.start():])
+            self.reads.extend(itertools.islice(unpacker, 1))
+        return not self.is_closed
+
+    def check_linearizable(self, who: object) -> None:
+        reads, self.reads = self.reads, []
+        check(any(read.get("key") == ".release/app//plan" for read in reads), "%s has not read the plan" % (who,))
+        for read in reads:
+            check(read.get("consistency") == "linearizable", "%s has sent %r" % (who, read))
+
+
+def test_each_decision_rests_on_linearizable_reads(sandbox: Sandbox) -> None:
+    """A node that lags could show a release as open, a prefix as unchanged, or a machine as healthy."""
+    fleet = start_fleet(sandbox, [])
+    machine, commands = Recorder(fleet.endpoint), Recorder(fleet.endpoint)
+    fleet.endpoint, fleet.machine_connection = commands.endpoint, ["--endpoints", machine.endpoint]
+    fleet.add("edge.canary").start().check_reloads("v1")
+    for words in ([*fleet.publish_words(V2), *staged(1), "--no-promote"], ["release", "promote", "app/"],
+                  ["rollout", "app/", "--wait", "60s"], ["rollback", "app/", "--to", "2", "--yes"]):
+        fleet.run(*words)
+        commands.check_linearizable(words)
+    machine.check_linearizable("sync")
+    for recorder in machine, commands:
+        recorder.close()

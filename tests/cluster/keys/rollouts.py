@@ -6,11 +6,11 @@ import subprocess
 from pathlib import Path
 
 from kit.commands import cli, execute
-from kit.consumers import report
+from kit.consumers import report, report_many
 from kit.credentials import Node
 from kit.files import write_files
 from kit.harness import PATIENCE_S, check, tool, wait_for
-from kit.keys import trim
+from kit.keys import expect, trim
 from kit.machine import isolate, need_program
 from kit.python_library import proxy
 from kit.shell import Shell, publish
@@ -217,3 +217,13 @@ def test_three_commands_bring_nginx_to_five_machines(sandbox):
             server.terminate()
         for server in servers:
             server.wait(PATIENCE_S)
+
+
+def test_a_rollout_finds_the_consumer_that_is_behind_on_a_later_page(sandbox):
+    shell, prefix = Shell(sandbox), "t/" + "x" * 900
+    change = shell.put(prefix + "/a", "")
+    report_many(shell.node, ["edge.%04d" % number for number in range(1200)], prefix=prefix, position=change)
+    report(shell.node, "edge.last", prefix=prefix, position=0)
+    check(not expect(shell.node, "consumer_page")["at_end"], "one page holds all consumers")
+    for patterns in "edge.*", "edge.0000,edge.*":
+        shell.fails(4, "", "rollout", change, "--consumers", patterns)

@@ -118,6 +118,20 @@ def test_sync_of_a_shorter_prefix_waits_for_a_marker_only_with_a_directory(sandb
     check(directory.files() == {"sub/a": b"1"} and database.files()["sub/a"] == b"2", "the wrong states")
 
 
+def test_sync_waits_for_the_last_of_two_markers_and_starts_before_both(sandbox):
+    _, node, model = node_and_model(sandbox)
+    for turn, names in enumerate((["a/", "longer/"], ["longer/", "a/"])):
+        base, target = put_files(model, node, {"turn": b"%d" % turn}), Target(sandbox, node, "live%d" % turn)
+        for name in names:
+            put_files(model, node, {name + MARKER: marker(model.put_ends[-1]), name + "file": b"%d" % turn})
+        target.once()
+        check(target.check_complete(model) == base, "it has not started before the first marker")
+        put_files(model, node, {names[1] + MARKER: None})
+        wait_for_timeout(target)
+        check(target.check_complete(model) == base, "it has switched although one marker is left")
+        put_files(model, node, {names[0] + MARKER: None})
+
+
 def test_machines_names_an_sqlite_file_with_a_part_of_an_overdue_publish(sandbox):
     node, model = sandbox.cluster(1, start=False).nodes[0], Model()
     start_with_clock(node, 0)

@@ -62,6 +62,17 @@ def test_a_type_does_not_depend_on_earlier_values(sandbox):
         same(tenant.query("SELECT eur / 2 FROM price"), [(1,)])
 
 
+def test_no_value_is_changed_by_the_type_that_another_row_gives_its_column(sandbox):
+    """One process sees each kind of value come and go beside each other kind."""
+    tenant, values = Tenant(sandbox), [None, False, 1, 2 ** 53 + 1, -2 ** 53 - 1, 0.5, "7", [1]]
+    tenant.put({"t%d/1" % number: {"a": value} for number, value in enumerate(values)})
+    tenant.start("--tables").wait_current()
+    for row in [{"a": value} for value in values] + [{"b": 1}, None]:
+        tenant.put({"t%d/2" % number: row for number in range(len(values))})
+        tenant.wait_current()
+        tenant.check_tables()
+
+
 def test_odd_names_and_values_give_a_right_table_or_a_warning(sandbox):
     tenant = Tenant(sandbox)
     row = {name: name for name in ('a"b', "a'b", "a.b", "$", "", "%s", "é", "É", "select", "true", "rowid", "x" * 255)}

@@ -11,6 +11,7 @@ from kit.commands import command
 from kit.files import write_file
 from kit.harness import (PATIENCE_S, ask, check, dump, has_long_form, leader_of, put_until_done, run_tool, wait_for,
                          wait_leader)
+from kit.keys import expect, trim, try_put
 from kit.nodes import cluster_and_leader
 from kit.outbox import Postgres, Relay, arrived
 from kit.validators import Validator, set_validator
@@ -170,3 +171,35 @@ def test_outbox_reads_the_log_itself_after_a_week(sandbox):
         Relay(sandbox, shop, nodes, "last")
         shop.wait_empty()
         check(arrived(node)[1:] == ["a", "b", "c", "d"], "%s" % arrived(node))
+
+
+def test_outbox_finds_only_its_own_put_in_the_log_and_stops_if_that_is_trimmed(sandbox):
+    """Row 1 has arrived behind a full page. For row 2, there are only changes that differ in one respect."""
+    nodes = cluster_with_clocks(sandbox)
+    node = wait_leader(nodes)
+    put_until_done(node.places()["api"], "first")
+    born = ask(node.places()["api"], "hello")["born"]
+    own = {"key": "b", "data": b"b", "headers": {"outbox-id": "2"}}
+    others = [own | one for one in ({"key": "x"}, {"key": "bb"}, {"data": b"bb"}, {"type": 1},
+                                    {"headers": {"outbox-id": "22"}})]
+    for changes in *10 * [1000 * [{"data": b""}]], [{"key": "a", "data": b"a", "headers": {"outbox-id": "1"}}], others:
+        last = try_put(node, {"changes": changes})["last_id"]
+    for one in nodes:
+        set_clock(one, 8 * DAY)
+    wait_for("log time to go on", lambda: ask(node.places()["api"], "hello")["born"] > born + 7 * DAY * 10 ** 9,
+             every=0.05)
+    with Postgres() as shop:
+        def start_with_note(row, key):
+            check(insert(shop, key).returncode == 0, "no row")
+            shop.sql("UPDATE changeagent.relay SET ids = '{%d}', txid = decode('%s', 'hex'), born = %d" % (
+                row, os.urandom(16).hex(), born))
+            return Relay(sandbox, shop, nodes, key)
+        for row, key in (1, "a"), (2, "b"):
+            relay = start_with_note(row, key).wait_for("outbox_searches_log")
+            shop.wait_empty()
+            relay.kill()
+            check(expect(node, "head", consistency="linearizable")["id"] == last + row - 1, "row %d" % row)
+        trim(node)
+        relay = start_with_note(3, "c")
+        wait_for("the relay to stop", lambda: relay.process.poll() is not None or shop.waiting() == 0, every=0.1)
+        check("outbox_outcome_lost" in relay.said() and shop.waiting() == 1, relay.said())

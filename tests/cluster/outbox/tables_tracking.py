@@ -131,6 +131,12 @@ def test_the_owner_decides_which_new_column_is_hidden(shop):
     shop.own(PUBLISH.replace("eur", "cost"))
     alter(shop, "RENAME cost TO paid")
     check(view(shop, "columns, hidden") == "{id,paid,tenant}|{after,before,eur,unlisted}", view(shop, "*"))
+    alter(shop, "DROP paid")
+    shop.own(PUBLISH.replace("eur", "after") + TRACK)
+    alter(shop, "ADD paid text")
+    check(view(shop, "columns") == "{after,id,tenant}", "a dropped column is still chosen: " + view(shop, "*"))
+    alter(shop, "DROP before", "RENAME tenant TO before")
+    check("before" not in view(shop, "key || tag || columns::text"), "a hidden name is published: " + view(shop, "*"))
 
 
 def test_the_calls_say_what_is_wrong(shop):
@@ -233,6 +239,11 @@ def test_a_write_does_not_publish_the_column_that_has_taken_a_renamed_ones_name(
         for taking in "RENAME cost TO %s; ALTER TABLE price RENAME x TO cost;", "ADD %s text DEFAULT 'SECRET';":
             migration = rename + "ALTER TABLE price " + taking % name
             check(shop.own("BEGIN;" + migration + writes + published + "ROLLBACK") == "0", migration)
+    for name in "id", "last":  # the first column, and the last one
+        publish = "ALTER TABLE price ADD last int;" + PUBLISH.replace("eur", "last")
+        migration = "ALTER TABLE price RENAME %s TO x; ALTER TABLE price RENAME cost TO %s;" % (name, name)
+        said = shop.own("BEGIN;" + publish + migration + "UPDATE price SET tenant = 'u';" + published + "ROLLBACK")
+        check(said.split()[-1] == "0", migration)
     old = Session(sandbox, shop.place() + " user=owner")
     old.sql("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT")
     shop.own(RENAME + "ALTER TABLE price RENAME cost TO eur")

@@ -52,6 +52,12 @@ TEST(a_repeated_write_counts_from_its_first_sending)
     CHECK(lease_may_start(&lease, 31300) && lease.fence == 7);
 }
 
+TEST(a_command_starts_only_well_before_it_would_be_stopped)
+{
+    struct lease lease = acquired(10, 1000, 7);
+    CHECK(!lease_may_start(&lease, lease_deadlines(&lease, 1000).term_ms - 1000));
+}
+
 TEST(a_lock_that_was_taken_away_stops_the_command_now_and_gets_a_new_fence)
 {
     struct lease lease = acquired(10, 1000, 7);
