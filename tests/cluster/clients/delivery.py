@@ -76,6 +76,17 @@ def test_a_consumer_that_starts_now_on_an_empty_log_stores_position_zero(sandbox
     check(code == 0 and ids_of(lines) == [1, 2, 3], "%r" % lines)
 
 
+def test_a_change_that_was_not_printed_or_whose_command_failed_is_not_finished(sandbox):
+    node = one_node(sandbox)
+    write_many(node, 3)
+    fails_at_2 = ["--retries", "0", "--", "sh", "-c", "test $CHANGEAGENT_ID != 2"]
+    for name, words, position in ("last", ["-n", "1"], 0), ("first", ["-n", "3"], 0), ("command", fails_at_2, 1):
+        with open("/dev/full", "wb") as full:
+            done = subprocess.run(follow_command(node, "-o", "ndjson", "--consumer", name, *words), stdout=full,
+                                  stderr=subprocess.PIPE, timeout=PATIENCE_S)
+        check(done.returncode != 0 and places(node)[name][0] == position, "%s: %r, %r" % (name, done, places(node)))
+
+
 def test_no_reset_is_announced_without_a_state_to_follow(sandbox):
     node = one_node(sandbox)
     write_many(node, 60, "red")

@@ -106,6 +106,42 @@ TEST(one_refusal_is_enough_and_says_why)
     CHECK(!judge_next_verdict(&judge, &verdict));
 }
 
+TEST(of_two_validators_the_stricter_reply_counts_in_either_order)
+{
+    static const enum err errors[3][3] = {
+        [REPLY_ACCEPTS] = {ERR_NONE, ERR_REJECTED, ERR_NONE},
+        [REPLY_REFUSES] = {ERR_REJECTED, ERR_REJECTED, ERR_REJECTED},
+        [REPLY_FAILED] = {ERR_VALIDATOR, ERR_REJECTED, ERR_VALIDATOR}};
+    for (uint32_t i = 0; i < 3 * 3 * 2; i++) {
+        const enum judge_reply replies[] = {i / 6, i / 2 % 3};
+        uint32_t first = i % 2;
+        tear_down(NULL);
+        add("a", "", 0);
+        add("b", "", VALIDATOR_FAILURE_ACCEPTS);
+        check_put(1, "x");
+        CHECK(take_calls(0) == 2);
+        reply(first, replies[first], "");
+        CHECK(replies[first] == REPLY_REFUSES || !judge_next_verdict(&judge, &verdict));
+        reply(!first, replies[!first], "");
+        CHECK(judge_next_verdict(&judge, &verdict));
+        CHECK_NUMBER(verdict.err, errors[replies[0]][replies[1]]);
+        CHECK(verdict.unchecked == (replies[0] == REPLY_FAILED || replies[1] == REPLY_FAILED));
+    }
+}
+
+TEST(a_reply_from_before_a_new_table_is_not_taken_for_that_of_the_new_row)
+{
+    add("b", "", 0);
+    check_put(1, "x");
+    CHECK(take_calls(0) == 1);
+    const struct judge_call late = calls[0];
+    add("a", "", 0); /* takes the row of the other */
+    CHECK(take_calls(0) == 2);
+    judge_on_reply(&judge, &late, REPLY_ACCEPTS, SPAN_TEXT(""), 0);
+    reply(1, REPLY_ACCEPTS, "");
+    CHECK(!judge_next_verdict(&judge, &verdict));
+}
+
 TEST(puts_of_one_validator_keep_their_order_and_others_pass)
 {
     add("coke", "coke", 0);
