@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""engines_test.py: the pure engines of the Python and Node libraries on slow and distant links, in virtual time. Both
-get the same tests. zstd is tested with each runtime that has it."""
+"""engines_test.py: the pure engines of the Python and Node libraries, and the pure parts around them, in virtual time.
+Both get the same tests. zstd is tested with each runtime that has it."""
 import heapq
 import json
 import os
+import random
 import subprocess
 import sys
 import zlib
@@ -13,11 +14,17 @@ import msgpack
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.realpath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "client", "python"))
+sys.path.insert(0, os.environ.get("CHANGEAGENT_PYTHON", os.path.join(HERE, "..", "..", "client", "python")))
+from changeagent._attempt import Attempt, Refusal  # noqa: E402
 from changeagent._encodings import ENCODINGS  # noqa: E402
 from changeagent._engine import Engine  # noqa: E402
+from changeagent._manual_ack import ManualAck  # noqa: E402
+from changeagent._page_queue import PageQueue  # noqa: E402
+from changeagent._place import Owner, Place  # noqa: E402
 from changeagent._request import Request  # noqa: E402
 from changeagent._stale import StaleHold  # noqa: E402
+from changeagent._state import State, Update  # noqa: E402
+from changeagent.types import Change, Token  # noqa: E402
 
 Message = dict[str, Any]
 Driver = Callable[..., Any]
@@ -34,9 +41,11 @@ class PythonDriver:
         self.engine = Engine(["tcp://node:%d" % (slot + 1) for slot in range(count)], timeout_ms, 1500, self.log)
         self.engine.has_keys, self.holds = True, StaleHold().holds
         self.ends: list[Any] = []
+        self.acks, self.queue = ManualAck(), PageQueue()
+        self.begin_pages, self.add_page = self.queue.begin, self.queue.add
         return ENCODINGS
 
-    def log(self, *_: str) -> None:
+    def log(self, *_: Any) -> None:
         pass
 
     def set_up(self, slot: int, up: bool) -> None:
@@ -61,6 +70,58 @@ class PythonDriver:
         out = [(slot, body.hex()) for slot, body in self.engine.step(now_ms)]
         ends, self.ends = self.ends, []
         return [out, ends, self.engine.next_ms()]
+
+    def attempt(self, steps: list[Any]) -> str:
+        attempt = Attempt(True, 0, 10000)
+        for name, *given in steps:
+            getattr(attempt, name)(*((given[0], Refusal(*given[1:]), 0, 0) if name == "refused" else given))
+        return attempt.error + " " + attempt.outcome if attempt.state == "failed" else attempt.state
+
+    def deliver(self, id: int, is_state: bool) -> Any:
+        """Returns the token. Id 0 stands for a reset."""
+        change = Change(b"")
+        change.id = id
+        token = getattr(self.acks.on_change(change, is_state) if id else self.acks.on_reset(0), "token")
+        return token.resets, token.id
+
+    def position_after(self, token: list[int], head: int) -> int:
+        self.acks.take(Token(*token), head)
+        return self.acks.limit(head)
+
+    def take_page(self, position: int) -> Any:
+        return (self.queue.take(position) or {}).get("scanned_to")
+
+    def window_after(self, size: int, round_trip_ms: int) -> int:
+        self.queue.round_trip_ms, page = round_trip_ms, {"encoded": bytes(size)}
+        for now_ms in range(1, 1001):
+            self.queue.adjust(page, now_ms)
+        return self.queue.window
+
+    def snapshots(self, updates: list[Any], keys: list[str]) -> list[Any]:
+        state, states = State(), []
+        for id, is_reset, rows in updates:
+            update = Update(is_reset)
+            for key, value in rows:
+                change = Change((value or "").encode(), key=key, delete=value is None)
+                change.id = int(value or 0)
+                update.add(change)
+            changed = state.changed_keys(update)
+            state.publish(update, changed, id, "cursor")
+            states.append((state.snapshot(), sorted(changed)))
+        return [[each.id, len(each), sorted(each),
+                 [each[key].decode() if key in each else each.get(key) for key in keys], changed]
+                for each, changed in states]
+
+    def open_place(self, hold_s: int) -> None:
+        owner = Owner(self.log, lambda error: self.ends.append(error.name), self.log, lambda: "history", self.log)
+        self.consumer = Place(self.engine, "c", hold_s, owner, b"filter")
+
+    def step_place(self, now_ms: int) -> str:
+        self.consumer.step(now_ms)
+        return self.consumer.state
+
+    def place(self, name: str, *given: Any) -> None:
+        getattr(self.consumer, name)(*given)
 
 
 def node_driver(process: "subprocess.Popen[str]") -> Driver:
@@ -418,6 +479,181 @@ def test_stale_states_wait_until_the_node_is_current_or_stands_still(driver: Dri
             (4, False, True, 70001, False)):
         assert driver("holds", id, is_stale, replaces_state, now_ms) == holds, now_ms
     assert [driver("holds", id, True, True, id * 5000) for id in range(20, 34)] == [True] * 12 + [False, True]
+
+
+# ---- the outcome of a write ----
+
+def test_a_write_is_not_done_only_if_every_send_was_refused(driver: Driver) -> None:
+    sent, silence, timeout, deadline = ["sent", 0, 1000], ["tick", 1000], ["tick", 10000], ["set_end", 500, 100]
+
+    def refused(send: int, error: str, outcome: str = "none") -> list[Any]:
+        return ["refused", send, error, error in ("E_BUSY", "E_OPEN"), outcome]
+    cases: list[tuple[str, list[Any]]] = [
+        ("E_TIMEOUT none", [timeout]),
+        ("E_OPEN open", [sent, timeout]),
+        ("E_BUSY none", [sent, refused(1, "E_BUSY"), timeout]),
+        ("E_DENIED none", [sent, refused(1, "E_DENIED")]),
+        ("E_DENIED open", [sent, silence, sent, refused(2, "E_DENIED")]),
+        ("E_DENIED open", [sent, silence, sent, refused(1, "E_DENIED")]),
+        ("E_DENIED open", [sent, ["lost"], sent, refused(2, "E_DENIED")]),
+        ("E_DENIED open", [sent, refused(1, "E_OPEN", "open"), sent, refused(2, "E_DENIED")]),
+        ("E_DENIED none", [sent, silence, sent, refused(1, "E_BUSY"), refused(2, "E_DENIED")]),
+        ("E_REJECTED final", [sent, silence, sent, refused(2, "E_REJECTED", "final")]),
+        ("sent", [sent, silence, sent, refused(1, "E_BUSY")]),
+        ("E_CLOSED none", [["end", "E_CLOSED"]]),
+        ("E_OPEN open", [sent, ["end", "E_CLOSED"]]),
+        ("E_DENIED open", [sent, ["end", "E_DENIED"]]),
+        ("E_ABORTED none", [deadline, sent, refused(1, "E_ABORTED")]),
+        ("E_ABORTED none", [deadline, sent, refused(1, "E_BUSY"), ["tick", 500]]),
+        ("ready", [deadline, sent, refused(1, "E_BUSY"), ["tick", 499]]),
+        ("ready", [deadline, sent, ["lost"], ["tick", 500]]),
+        ("paused", [deadline, sent, ["lost"], sent, refused(2, "E_ABORTED")]),
+        ("E_OPEN open", [deadline, sent, ["tick", 1600]])]
+    for result, steps in cases:
+        assert driver("attempt", steps) == result, steps
+
+
+# ---- pushed pages, as in page_queue_test.c ----
+
+def test_a_page_is_given_out_only_where_it_starts(driver: Driver) -> None:
+    def add(since: int, end: int, sent: int = 1) -> Any:
+        return driver("add_page", {"since": since, "scanned_to": end, "sent": sent})
+    Play(driver)
+    driver("begin_pages", 10)
+    assert [add(10, 20), add(10, 20), add(21, 30), add(20, 30), add(0, 40, 0)] == [True, False, False, True, True]
+    assert [driver("take_page", position) for position in (10, 20, 29, 30)] == [20, 30, None, None]
+    assert not add(40, 50) and not add(0, 50, 0)
+
+
+def test_the_window_is_what_the_program_reads_in_three_round_trips(driver: Driver) -> None:
+    for size, round_trip_ms, window in ((99 * KIB, 0, 6000 * KIB), (99 * KIB, 40, 12000 * KIB),
+                                        (99 * KIB, 200, 32 * MIB), (0, 0, 60 * KIB)):
+        Play(driver)
+        assert driver("window_after", size, round_trip_ms) == window, (size, round_trip_ms)
+
+
+# ---- acknowledgements, as in manual_ack_test.c ----
+
+def test_a_position_ends_before_the_first_change_that_is_not_acknowledged(driver: Driver) -> None:
+    Play(driver)
+    first, second, third = (driver("deliver", id, False) for id in (5, 8, 9))
+    assert [driver("position_after", token, 99) for token in ([0, 9], second, first, third)] == [4, 8, 8, 99]
+    driver("deliver", 20, False)
+    assert driver("position_after", third, 99) == 19
+
+
+def test_a_state_has_no_position_until_its_last_row_is_acknowledged(driver: Driver) -> None:
+    Play(driver)
+    for end in 30, 20:
+        earlier, start = driver("deliver", 40, False), driver("deliver", 0, True)
+        assert driver("position_after", earlier, 99) == -1
+        first, last, _, _ = (driver("deliver", id, id < end) for id in (3, 7, end + 1, end + 2))
+        tokens = [earlier[0], 7], start, first, last
+        assert [driver("position_after", token, 99) for token in tokens] == [-1, -1, -1, end]
+
+
+# ---- the position of a named consumer ----
+
+class Consumer(Play):
+    """It has read its row, which is at position 5 unless `exists` is False. The log ends at change 7."""
+
+    def __init__(self, driver: Driver, own_hold_s: int = 0, exists: bool = True, **row: Any) -> None:
+        super().__init__(driver, nodes=1)
+        driver("open_place", own_hold_s)
+        self.report()
+        assert self.sent[0]["consistency"] == "linearizable", "a node that lags has an older position"
+        self.reply("consumers_are", feature_level=15, last_id=7, born=1,
+                   consumers=[{"name": "c" if exists else "d", "position": 5, "follows": b"filter", **row}])
+
+    def report(self, after_ms: int = 0, call: Any = None) -> Any:
+        """Returns the report that is sent, if any."""
+        self.wait(after_ms)
+        count = len(self.sent)
+        if call:
+            self.driver("place", *call)
+        self.state = self.driver("step_place", self.now)
+        self.wait(3)
+        return next((msgpack.unpackb(put["body"]) for put in self.sent[count:] if "body" in put), None)
+
+    def position(self, after_ms: int = 0, call: Any = None) -> Any:
+        return (self.report(after_ms, call) or {}).get("position")
+
+
+def test_a_position_counts_as_stored_only_as_far_as_it_was_sent_and_confirmed(driver: Driver) -> None:
+    play = Consumer(driver)
+    assert play.position() is None and play.position(0, ["advance", 6]) == 6
+    driver("place", "advance", 7)
+    play.reply("put_done")
+    assert play.position(900) is None and play.position(100) == 7
+    play.reply("failed", error="E_CORRUPT")
+    assert play.position(1000, ["advance", 6]) == 7
+    play.reply("put_done")
+    assert play.position(1000) is None and play.position(0, ["advance", 8]) == 8
+    driver("place", "advance", 9)
+    assert play.position(0, ["finish", play.now]) == 9 and not play.ends
+
+
+def test_a_new_consumer_runs_only_when_its_start_is_stored(driver: Driver) -> None:
+    for start in 0, 3:
+        play = Consumer(driver, exists=False)
+        assert play.position(0, ["begin", start]) == start and play.state == "registering"
+        play.reply("failed", error="E_CORRUPT")
+        assert play.position(1000) == start and play.state == "registering"
+        play.reply("put_done")
+        assert play.position(1000) is None and play.state == "running"
+
+
+def test_a_position_that_can_never_be_stored_ends_the_follower(driver: Driver) -> None:
+    for error in "E_DENIED", "E_LIMIT":
+        play = Consumer(driver)
+        play.report(0, ["advance", 6])
+        play.reply("failed", error=error)
+        assert play.ends == [error]
+
+
+def test_a_hold_is_renewed_after_a_third_of_its_time(driver: Driver) -> None:
+    play = Consumer(driver, own_hold_s=9)
+    for _ in range(2):
+        assert play.report(100)["hold_s"] == 9
+        play.reply("put_done")
+        assert play.report(2900) is None
+
+
+def test_only_idle_progress_without_a_hold_is_deferred_and_a_stop_stores_it(driver: Driver) -> None:
+    page = {"scanned_to": 20, "last_id": 1000, "may_defer": True}
+    for is_deferred, row, changes, count in ((True, {}, {}, 0), (False, {"hold_s": 9}, {}, 0), (False, {}, {}, 1),
+                                             (False, {}, {"may_defer": False}, 0), (False, {}, {"first_id": 990}, 0),
+                                             (False, {"own_hold_s": 9}, {}, 0)):
+        play = Consumer(driver, **row)
+        driver("place", "note_page", dict(page, scanned_to=6), 0, 5, play.now)
+        assert play.position(0, ["advance", 6]) == 6
+        play.reply("put_done")
+        driver("place", "note_page", {**page, **changes}, count, 6, play.now)
+        assert play.position(1000, ["advance", 20]) == (None if is_deferred else 20), (row, changes, count)
+        assert not is_deferred or play.position(0, ["finish", play.now]) == 20
+
+
+def test_a_position_is_proven_only_if_no_earlier_process_can_have_passed_the_fork(driver: Driver) -> None:
+    for shared_id in 6, 7:
+        report = Consumer(driver).report(0, ["cross", shared_id])
+        assert report["position"] == 5 and report.get("proven", False) == (shared_id == 7)
+
+
+# ---- the states of a mirror ----
+
+def test_a_snapshot_keeps_its_state_through_later_updates_and_resets(driver: Driver) -> None:
+    dice, keys = random.Random(1), list("abcdef")
+    updates, expected, old = [], [], dict[str, Any]()
+    for id in range(1, 300):
+        is_reset = dice.random() < 0.02
+        values = ["1", "2"] if is_reset else ["1", "2", None]
+        rows = [(dice.choice(keys), dice.choice(values)) for _ in range(dice.randrange(5))]
+        new = {key: value for key, value in {**({} if is_reset else old), **dict(rows)}.items() if value}
+        updates.append([id, is_reset, rows])
+        expected.append([id, len(new), sorted(new), [new.get(key) for key in keys],
+                         [key for key in keys if old.get(key) != new.get(key)]])
+        old = new
+    assert driver("snapshots", updates, keys) == expected
 
 
 def run_all(driver: Driver) -> None:
