@@ -40,6 +40,12 @@ static inline bool reply_to(struct fake *fake, const struct message *request, st
         fill_failed(refuse, reply);
         return true;
     }
+    struct bytes *kept = atomic_load(&fake->kept_request);
+    if (kept != NULL && request->type != MESSAGE_HELLO) {
+        message_encode_map(request, kept);
+        fill_failed(ERR_LIMIT, reply);
+        return true;
+    }
     switch (request->type) {
     case MESSAGE_HELLO:
         reply_hello(fake, reply);

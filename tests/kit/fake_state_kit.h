@@ -24,6 +24,8 @@ struct fake {
     uint8_t denied[4][16];
     atomic_int refuse_reads;
     atomic_int reads_refused;
+    /* If it is set, each request but hello is refused, and kept here as a map. */
+    struct bytes *_Atomic kept_request;
     atomic_int first_id; /* lists that begin before it are refused */
     uint64_t published;  /* ids up to here */
     uint64_t progress_due_ms;

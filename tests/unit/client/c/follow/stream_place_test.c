@@ -107,6 +107,32 @@ TEST(a_change_waits_only_once_for_a_position_that_cannot_be_stored)
     ca_follow_close(follow);
 }
 
+/* Otherwise a consumer that starts now would start later after a crash, and miss changes. */
+TEST(a_new_consumer_gets_nothing_until_its_start_is_stored)
+{
+    const struct ca_row *row;
+    atomic_store(&stage->nodes[0].refuse, ERR_NO_LEADER);
+    stage->ca->options.timeout_ms = 300;
+    struct ca_follow *follow = consume(0);
+    CHECK(ca_follow_next(follow, 900, &row) == CA_AGAIN);
+    atomic_store(&stage->nodes[0].refuse, 0);
+    CHECK(next_is(follow, 1));
+    ca_follow_close(follow);
+}
+
+TEST(a_position_whose_report_has_failed_is_stored_at_the_close)
+{
+    const struct ca_row *row;
+    struct ca_follow *follow = consume(0);
+    for (uint64_t id = 1; id <= CHANGES; id++)
+        CHECK(next_is(follow, id));
+    atomic_store(&stage->nodes[0].refuse, ERR_NOT_FOUND);
+    CHECK(ca_follow_next(follow, 1200, &row) == CA_AGAIN);
+    atomic_store(&stage->nodes[0].refuse, 0);
+    ca_follow_close(follow);
+    CHECK(place() == CHANGES);
+}
+
 TEST(a_hold_is_renewed_while_nothing_comes)
 {
     const struct ca_row *row;
