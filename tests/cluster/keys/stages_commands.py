@@ -5,7 +5,9 @@ import select
 import signal
 
 from kit.commands import CHANGEAGENT
+from kit.consumers import report
 from kit.harness import PATIENCE_S, Sandbox, check, wait_for
+from kit.keys import expect
 from kit.stages import Fleet, staged, start_fleet, version
 
 
@@ -74,6 +76,21 @@ def test_a_failure_after_the_bake_counts_unless_it_is_tolerated(sandbox: Sandbox
     (early.home / "fails-health-v3").touch()
     fleet.publish(version("v3"), *flags, "--tolerate", "50%")
     fleet.check_published("v1", "v3")
+
+
+def test_a_report_counts_only_for_its_own_release_and_a_failure_outweighs_a_pass(sandbox: Sandbox) -> None:
+    fleet, unaffected = start_fleet(sandbox, ["edge.canary"]), 1 << 12
+    own = hold(fleet, "v2")
+    fleet.machines[0].end(signal.SIGKILL)
+    change = expect(fleet.node, "get", key=fleet.plan_key, consistency="linearizable")["change"]["id"]
+    fleet.run("consumer", "remove", "edge.canary.release")
+    for fields, state in [({"position": 0, "flags": unaffected, "detail": "0" * len(own)}, "trying"),
+                          ({"position": 0, "flags": unaffected, "detail": own}, "unaffected"),
+                          ({"position": change - 1}, "trying"), ({"position": change}, "passed"),
+                          ({"position": change, "failure": "health", "failed_at": change}, "failed")]:
+        report(fleet.node, "edge.canary.release", prefix=fleet.plan_key, **fields)
+        machine, = json.loads(fleet.release("status", "-o", "json", code=None).stdout)["machines"]
+        check(machine["state"] == state, "%r: %r" % (fields, machine))
 
 
 def test_a_member_whose_consumer_is_removed_is_silent(sandbox: Sandbox) -> None:

@@ -3,6 +3,7 @@ import signal
 import subprocess
 
 from kit.commands import CHANGEAGENT, execute
+from kit.consumers import report
 from kit.credentials import Node
 from kit.files import write_files
 from kit.gate import Gate
@@ -55,6 +56,31 @@ def test_an_aborted_release_leaves_no_claim_of_its_promotion(sandbox: Sandbox) -
     fleet.publish(version("v6"), *staged(1))
     check(fleet.value(fleet.marker_key) is None, "a new release leaves the claim")
     fleet.check_published("v1", "v5", "v6")
+
+
+def test_a_write_that_overtakes_a_put_of_the_publisher_wins(sandbox: Sandbox) -> None:
+    """The publisher has seen an open release and an unchanged prefix. A machine of another prefix never answers."""
+    def is_promotion() -> bool:  # the rehearsal has a condition with the highest id
+        return b'"promoted"' in gate.pending and b"\x7f" + 7 * b"\xff" not in gate.pending
+
+    def is_stage() -> bool:
+        return b'"running"' in gate.pending
+    fleet, abort, edit = start_fleet(sandbox, ["edge.canary"]), "release abort app/", "put v1 --key app/other"
+    report(fleet.node, "other.canary.release", prefix=".release/other//plan", failure="of another release")
+    configure(fleet.endpoint, {"limits.changes": 4})
+    for turn, (is_put, flags, command) in enumerate([
+            (is_stage, [], abort), (is_promotion, [], abort), (is_promotion, ["--large"], abort),
+            (is_promotion, [], edit), (is_promotion, ["--large"], edit + "2")]):
+        gate = Gate(fleet.endpoint, is_put)
+        files = version("v%d" % (turn + 2), *("abc" if flags else ""))
+        publisher = fleet.start_publisher(files, *staged(1), *flags, gate=gate)
+        check(gate.wait_held(publisher), "publish has exited")
+        check("other.canary" not in fleet.release("status").stdout, "a machine of another prefix takes part")
+        fleet.run(*command.split())
+        gate.open()
+        fleet.finish(publisher, 1, 10)
+        gate.close()
+        fleet.check_published("v1")
 
 
 def test_a_publisher_that_was_paused_learns_how_its_replaced_release_ended(sandbox: Sandbox) -> None:

@@ -136,6 +136,8 @@ def test_publish_replaces_the_handwritten_trigger_without_a_change(sandbox):
         shop.wait_backfilled()
         shop.run([node], "--compare")
         check(len(changes_of(node)) == 5, "rows were sent again")
+        shop.own("UPDATE price SET eur = eur * 1.0")  # equal as numbers, but not as text
+        shop.run([node], "--compare")
 
 
 def test_a_copy_of_the_table_publishes_nothing_and_a_swap_is_reported(sandbox):
