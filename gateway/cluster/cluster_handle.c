@@ -31,7 +31,7 @@ static void reopen(struct cluster_handle *handle)
 
 struct ca *cluster_handle_get(struct cluster_handle *handle)
 {
-    if (handle->ca == NULL || cluster_handle_is_outdated(handle))
+    if (handle->ca == NULL || (!handle->is_pinned && cluster_handle_is_outdated(handle)))
         reopen(handle);
     if (handle->ca != NULL)
         seen_forget(handle->ca);

@@ -20,6 +20,7 @@ struct cluster_handle {
     struct ca *ca;    /* NULL while the handle is closed */
     uint64_t version; /* version of the credentials file that `ca` has read; 0 without a file */
     uint64_t tried;   /* the version that was last tried, even if opening failed */
+    bool is_pinned;   /* `ca` is still borrowed, so a new credentials file must not replace it */
 };
 
 /* Returns the handle, borrowed until the next call, or NULL if none can be opened. If a changed

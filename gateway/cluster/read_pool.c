@@ -11,6 +11,7 @@ enum { READ_TIMEOUT_MS = 5000, THREADS_FOR_COSTLY_JOBS = 1 };
 struct ca *reader_handle(struct reader *reader)
 {
     struct ca *ca = cluster_handle_get(&reader->handle);
+    reader->handle.is_pinned = true;
     if (ca != NULL)
         reads_limit_time(ca, reader->limit_us, &reader->node_cpu_us);
     return ca;
@@ -42,6 +43,7 @@ static bool take(struct read_pool *pool, struct fair_item *item)
 
 static void run_job(struct reader *reader, struct http_request *request)
 {
+    reader->handle.is_pinned = false;
     if (reader->handle.ca != NULL)
         seen_forget_stale(reader->handle.ca);
     /* A Consul operation (`request->run` is set) calls cpu_limit_check_write itself, because it

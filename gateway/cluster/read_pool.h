@@ -44,8 +44,8 @@ void read_pool_submit(struct read_pool *pool, struct http_request *request, http
 /* Returns true if the client has a job that has not started. */
 bool read_pool_has_backlog(struct read_pool *pool, uint64_t client);
 
-/* Returns the reader's client handle, which is borrowed, or NULL if no memory or socket is
- * available. */
+/* Returns the reader's client handle, or NULL if no memory or socket is available. It is borrowed
+ * until the job ends or calls reader_reset. */
 struct ca *reader_handle(struct reader *reader);
 
 /* Closes the handle. */

@@ -121,10 +121,11 @@ static bool open_start(struct start *start, struct http_request *request, struct
     start->has_id = read_id(request, &start->id);
     if (start->ca == NULL)
         return postpone(start);
-    start->filter = follow_stream_filter(request, start->ca, start->is_copy);
     /* The head is read last, so that no stored position is beyond it. */
     if ((start->is_named && !read_row(start)) || !read_head(start))
         return false;
+    /* Any request may make the handle read a renewed certificate. */
+    start->filter = follow_stream_filter(request, start->ca, start->is_copy);
     if (start->has_id && follow_standing_of(&start->id, &start->head) == FOLLOW_OTHER_CLUSTER)
         return refuse(start, ERR_HISTORY, "Last-Event-ID belongs to another cluster");
     return true;

@@ -2,6 +2,7 @@
 import base64
 import json
 import os
+import threading
 
 from kit.backups import backup, restore_in_place
 from kit.changes import write
@@ -132,8 +133,8 @@ def test_follow_resumes_half_a_copy_at_another_gateway_and_tools_know_it(sandbox
 
     changed = {"k0": 1, "k1": None, "k2000": 1, "k2001": None, "new": 1}
     last = put(node, changed)
-    copy.connect(second).until("change", 1298).acknowledge(second)
-    same(incomplete_names(node), {"shop.copy"})  # it has all unchanged values, but lacks k2000
+    copy.connect(second).until("change", 1299).acknowledge(second)
+    same(incomplete_names(node), {"shop.copy"})  # it has all unchanged values and the new k0, but lacks k2000
     copy.catch_up(first).acknowledge(first)
     same(copy.state, {key: value for key, value in (model | changed).items() if value is not None})
     same((copy.resets, len(copy.changes), findings(node, "shop.copy")), (1, 2503, set()))
@@ -172,6 +173,7 @@ def test_follow_resets_a_copy_and_stops_a_worker_only_if_a_trim_concerns_it(sand
     call(gateway, "DELETE", "/consumers/mail")
     last = put(node, {"k1": 1})
     same(Follower("tag=a&consumer=mail&oldest=true").catch_up(gateway).ids(), [last])
+    same(Follower("tag=unused&consumer=new").catch_up(gateway).ids(), [])
 
     same(Follower("tag=a&tag=b&current=true", last_id=copy.id).catch_up(gateway).resets, 1)
     same(len(Follower("tag=a&tag=noise&consumer=mail").catch_up(gateway).warnings), 1)
@@ -188,8 +190,14 @@ def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
     for worker in workers.values():
         worker.acknowledge(gateway)
     half.connect(gateway).until("change", 2)
+    token, line = new_token("a", "--read", "a")
+    guarded = Gateway(sandbox, [node], *token_flags(sandbox, line), name="guarded")
+    guesser = Follower("current=true", token).catch_up(guarded)
+    guesser.id = guesser.id.replace("0" * 64, "1" * 64)  # a reset would tell it that this hash is wrong
+    Follower("tag=a&consumer=twice").catch_up(gateway)
     saved = save(sandbox, node)
     put(node, {"k0": "1"})
+    successor = Follower("tag=a&consumer=twice").connect(gateway).until("change", 2)
     ahead.until("live")
     workers["hasty"].until("live")
     restore_in_place(sandbox, node, saved)
@@ -198,6 +206,8 @@ def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
     ahead.until(None)
     for each, resets in ((exact, 1), (ahead, 2), (half, 2)):
         same((each.catch_up(gateway).resets, each.state), (resets, numbers(4) | {"k1": 2}))
+    same(guesser.catch_up(guarded).resets, 1)
+    same(len(successor.catch_up(gateway).warnings), 1)  # its predecessor may have seen the discarded change
     same(workers["hasty"].acknowledge(gateway, 410)["code"], "E_HISTORY")
     error = workers["hasty"].fails(gateway, 410)
     same((error["code"], error["forkId"]), ("E_HISTORY", 4))
@@ -261,7 +271,9 @@ def test_follow_keeps_tenants_apart_whatever_their_ids_say(sandbox):
     for last_id in ("", own.id):
         Follower("consumer=a.1", a, last_id).acknowledge(gateway, 409)
 
+    Follower("current=true&consumer=b.1", a, own.id).acknowledge(gateway, 403)
     Follower("consumer=b.1", b).catch_up(gateway)
+    report(node, "b.2", position=1, follows=bytes(8) + b"a\0")
     report(node, "a.foreign", position=1, follows=bytes(8) + b"b\0")
     Follower("consumer=a.3", a).fails(gateway, 429)
     own.acknowledge(gateway)
@@ -295,7 +307,8 @@ def tenant_gateway(sandbox):
     node = patient_node(sandbox)
     wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] == LEVEL)
     sign(node, "shop", "--read", "a")
-    return node, Gateway(sandbox, [], "--credentials", node.authority.file("shop"), api=node.api)
+    return node, Gateway(sandbox, [], "--credentials", node.authority.file("shop"), "--read-threads", "1",
+                         api=node.api)
 
 
 def test_a_worker_without_tags_follows_those_of_the_gateways_certificate(sandbox):
@@ -315,8 +328,41 @@ def test_a_running_worker_is_warned_when_the_gateways_certificate_gets_more_tags
     node.operator.put(tags=["b"], data="missed")
     sign(node, "shop", "--read", "a", "--read", "b")
     worker.acknowledge(gateway, 409)  # it would store the new tags, and so prevent the warning
-    worker.until(None).catch_up(gateway).acknowledge(gateway)
+    node.operator.put(tags=["b"], data="new")
+    check("change" not in iter(worker.step, None), "the old stream continues with the new tags")
+    worker.catch_up(gateway).acknowledge(gateway)
     same(len(worker.warnings), 1)
+
+
+def test_a_worker_is_warned_only_of_new_tags_across_renewals_and_restarts(sandbox):
+    node, gateway = tenant_gateway(sandbox)
+    worker = Follower("consumer=shop.mail").catch_up(gateway)
+    for tags, restarts, code, warnings in ("a", False, 200, 0), ("ab", True, 409, 1), ("ba", True, 200, 1):
+        sign(node, "shop", *(word for tag in tags for word in ("--read", tag)))
+        node.operator.put(tags=["a"], data="1")
+        if restarts:
+            gateway.process.kill()
+            gateway.process.wait()
+            gateway.start()
+        worker.acknowledge(gateway, code)
+        (worker.catch_up(gateway) if restarts else worker.until("live")).acknowledge(gateway)
+        same(len(worker.warnings), warnings)
+    same(worker.ids(), [1, 2, 3])
+
+
+def test_follow_starts_while_the_gateways_certificate_is_replaced(sandbox):
+    node, gateway = tenant_gateway(sandbox)
+    is_over = threading.Event()
+
+    def touch():
+        while not is_over.wait(0.001):
+            os.utime(node.authority.file("shop"))
+    threading.Thread(target=touch, daemon=True).start()
+    for number in range(3):
+        Follower("consumer=shop.mail%d" % number).connect(gateway)
+        Follower("current=true&tag=a&consumer=shop.copy%d" % number).connect(gateway)
+    is_over.set()
+    same(len(node.operator.ask("consumer_page")["consumers"]), 6)
 
 
 @other_release
