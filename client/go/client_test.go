@@ -557,3 +557,77 @@ func TestOnlyTheLastMemberIsTakenForBinaryData(t *testing.T) {
 		t.Error("invalid Base64 was accepted")
 	}
 }
+
+// replay returns a client whose gateway sends these events, and a channel with the ids that it is asked to store.
+func replay(t *testing.T, events string) (*Client, chan string) {
+	stored := make(chan string, 10)
+	return proxied(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		if r.Method == "PUT" {
+			stored <- r.Header.Get("Last-Event-ID")
+			io.WriteString(w, "{}")
+		} else if r.Header.Get("Last-Event-ID") != "" {
+			http.Error(w, `{"code":"E_HISTORY"}`, http.StatusGone)
+		} else {
+			w.Header().Set("Content-Type", "text/event-stream")
+			io.WriteString(w, events)
+		}
+	}), stored
+}
+
+func event(kind Kind, id string) string {
+	return fmt.Sprintf("event: %s\nid: %s\ndata: {\"key\":%q}\n\n", kind, id, id)
+}
+
+func TestAResetDiscardsWhatAMirrorHasAndWhatItWasLoading(t *testing.T) {
+	ctx, _ := begin(t)
+	loaded := make(chan struct{})
+	mirror, err := proxied(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		if r.Header.Get("Last-Event-ID") == "" {
+			io.WriteString(w, event(Reset, "1")+event(Changed, "shown")+event(Live, "2")+event(Changed, "half"))
+		} else if <-loaded; r.Header.Get("Last-Event-ID") == "half" {
+			io.WriteString(w, event(Reset, "3")+event(Live, "4"))
+		} else {
+			http.Error(w, `{"code":"E_HISTORY"}`, http.StatusGone)
+		}
+	}).Mirror(ctx, Options{})
+	close(loaded)
+	expect(t, err, nil)
+	for changed := mirror.Changed(); mirror.Err() == nil; changed = mirror.Changed() {
+		<-changed
+	}
+	equal(t, mirror.Snapshot(), map[string]Change{})
+}
+
+func TestANamedMirrorStoresNoChangeThatItHasNotShown(t *testing.T) {
+	ctx, _ := begin(t)
+	replaying, stored := replay(t, event(Reset, "1")+event(Changed, "half"))
+	_, err := replaying.Mirror(ctx, Options{Consumer: t.Name()})
+	expect(t, err, ErrGone)
+	equal(t, len(stored), 0)
+}
+
+func TestALateAckOfADiscardedCopyIsNotStored(t *testing.T) {
+	ctx, _ := begin(t)
+	replaying, stored := replay(t, event(Changed, "old")+event(Reset, "1")+event(Changed, "new"))
+	var events []Event
+	expect(t, replaying.Follow(ctx, Options{Current: true, Consumer: t.Name(), ManualAck: true}, func(event Event) error {
+		if events = append(events, event); event.ID == "new" {
+			events[0].Ack()
+		}
+		return nil
+	}), ErrGone)
+	equal(t, len(stored), 0)
+}
+
+func TestReadsAreLinearizable(t *testing.T) {
+	ctx, _ := begin(t)
+	strict := proxied(t, func(w http.ResponseWriter, r *http.Request, gateway http.Handler) {
+		if r.URL.Query().Get("linearizable") != "1" {
+			t.Error(r.URL, "may miss a write")
+		}
+		gateway.ServeHTTP(w, r)
+	})
+	strict.Get(ctx, "any")
+	strict.PrefixCursor(ctx, "any")
+}
