@@ -166,12 +166,14 @@ def test_streams_and_polls_end_when_their_token_expires(sandbox):
 
 def test_renewed_tokens_share_limits_and_idempotency_keys(sandbox):
     issuer = Issuer(sandbox)
-    _, gateway, admin = start(sandbox, issuer.line(*TENANT, "--limit", "streams=1"))
+    _, gateway, admin = start(sandbox, issuer.line(*TENANT, "--claim", "via=other"),
+                              issuer.line(*TENANT, "--limit", "streams=1"))
 
-    def put(seconds, user):
-        headers = dict(issuer.headers(seconds, tenant="a", sub=user), **{"Idempotency-Key": "1"})
-        return gateway.json("POST", "/changes", json.dumps({"tags": ["shop/a/x"]}), headers)["_id"]
-    check(put(100, "ann") == put(200, "ann") != put(200, "bob"), "a key belongs to the subject")
+    def put(seconds, user, tenant="a", via=None):
+        headers = dict(issuer.headers(seconds, tenant=tenant, sub=user, via=via), **{"Idempotency-Key": "1"})
+        return gateway.json("POST", "/changes", json.dumps({"tags": ["shop/%s/x" % tenant]}), headers)["_id"]
+    check([put(100, "ann"), put(200, "ann"), put(200, "bob"), put(200, "ann", "b"), put(200, "ann", via="other")] ==
+          [1, 1, 2, 3, 4], "a key belongs to the line, the name and the subject")
     with open_stream(gateway, issuer.headers(tenant="a", sub="ann")), open_stream(gateway, issuer.headers(tenant="b")):
         wait_consumers(gateway, 2, admin)
         gateway.json("GET", "/changes", None, dict(EVENTS, **issuer.headers(tenant="a", sub="bob")), 429)
@@ -181,14 +183,18 @@ def test_withdrawing_a_key_or_a_line_ends_only_its_streams(sandbox):
     issuer, second = Issuer(sandbox), Key(sandbox)
     plain, plain_line = new_token("plain", "--read", "*")
     node, gateway, admin = start(sandbox, issuer.line(*TENANT), plain_line)
-    old, unsigned = open_stream(gateway, issuer.headers(tenant="a")), open_stream(gateway, plain)
+    token = issuer.token(tenant="a")
+    old, unsigned = open_stream(gateway, bearer(token)), open_stream(gateway, plain)
     issuer.publish(issuer.key, second)
     wait_status(gateway, second.token(tenant="a"), 200)
     new = open_stream(gateway, bearer(second.token(tenant="a")))
     write(node, {"tags": ["shop/a/1"]})
     read_until(old, "shop/a/1")
-    issuer.publish(second)
+    replaced = Key(sandbox)
+    replaced.jwk["kid"] = issuer.key.id
+    issuer.publish(replaced, second)
     check_end(old, "or removed")
+    check(status_of(gateway, token) == 401, "a token that the replaced key had verified")
     edit_tokens(sandbox, lambda text: text.replace(plain_line, "").replace(" jwks=", " streams=9 jwks="))
     check_end(unsigned, "was removed")
     write(node, {"tags": ["shop/a/2"]})
@@ -206,6 +212,9 @@ def test_an_unreadable_key_file_disables_only_its_own_line(sandbox):
     check(gauge(gateway, "key_sets_unreadable", admin) == 1, "the metric")
     lost.publish(lost.key)
     wait_status(gateway, token, 200)
+    os.remove(lost.path)
+    wait_for("the metric", lambda: gauge(gateway, "key_sets_unreadable", admin) == 1)
+    check(status_of(gateway, token) == 503, "the keys of a removed file")
     lost.publish()
     wait_status(gateway, token, 401)
 

@@ -37,13 +37,13 @@ def fields_of(path):
 class Node:
     """One server on loopback, with an authority. `api` has more lines for that section of its configuration."""
 
-    def __init__(self, sandbox, api=()):
+    def __init__(self, sandbox, api=(), log_level="info"):
         self.sandbox, self.authority = sandbox, Authority(sandbox, "n1")
         ports = tool.free_ports(5)
         self.api, self.stream = ("tcp://127.0.0.1:%d" % port for port in ports[2:4])
         path = os.path.join(sandbox.dir, "n1.conf")
         with open(path, "w") as file:
-            file.write("node\n    credentials = %s\n" % self.authority.file("n1"))
+            file.write("node\n    credentials = %s\n    log_level = %s\n" % (self.authority.file("n1"), log_level))
             file.write("api\n    listen = tcp://127.0.0.1:%d\n    stream = tcp://127.0.0.1:%d\n" % tuple(ports[:2]))
             file.write("    keyed_listen = %s\n    keyed_stream = %s\n" % (self.api, self.stream))
             file.writelines("    %s\n" % line for line in api)

@@ -285,6 +285,23 @@ static void wait_for_prefix(struct ring_consumer *consumer, const char *prefix)
     CHECK(ring_wait(&ring, consumer, 100));
 }
 
+TEST(a_consumer_ends_with_its_signed_token_although_it_never_waits)
+{
+    static struct rights rights = {.is_signed = true, .read.all = true};
+    struct grant grant = {.until_ms = 100};
+    struct ring_consumer consumer = consumer_at(10);
+    consumer.rights = &rights;
+    consumer.grant = &grant;
+    ring_join(&ring, &consumer);
+    add(11, "a", 1);
+    ring_tick(&ring, 99);
+    CHECK(read_some(&consumer, 9) == RING_READ);
+    add(12, "a", 1);
+    ring_tick(&ring, 100);
+    CHECK(read_some(&consumer, 9) == RING_ENDED && taken_count == 0 && consumer.denial != NULL);
+    ring_leave(&ring, &consumer);
+}
+
 TEST(a_consumer_by_key_is_not_touched_by_other_keys)
 {
     struct ring_consumer consumer = consumer_at(10);

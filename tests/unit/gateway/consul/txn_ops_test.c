@@ -166,6 +166,13 @@ static bool renew(const char *id)
     return record != NULL;
 }
 
+static enum err destroy(const char *id)
+{
+    SCOPED(plan) plan = {.source = &source, .rights = rights};
+    TRY(session_plan_destroy(&plan, SPAN_TEXT(id)));
+    return commit(&plan);
+}
+
 static void expire_one(void)
 {
     apply(&(struct change){.key = SPAN_TEXT(CONSUL_ALIVE_PREFIX ONE), .removes = true});
@@ -301,6 +308,33 @@ TEST(cleaning_frees_and_delays_only_the_keys_of_a_session_that_has_ended)
     expect(BY("lock", "a", TWO), 0, "due to lock delay");
 }
 
+TEST(a_destroyed_session_keeps_its_terms_until_its_keys_are_freed)
+{
+    put(CONSUL_SESSION_PREFIX ONE, "{\"Behavior\":\"delete\"}");
+    expect(BY("lock", "a", ONE), 2, "'Errors':null");
+    CHECK(destroy(ONE) == ERR_NONE && !renew(ONE));
+    CHECK(!clean(ONE, 0) && find(SPAN_TEXT("a")) == NULL);
+    CHECK(strstr(conditions, " a=") != NULL); /* another session may have taken the key since */
+    expect(BY("lock", "a", TWO), 0, "due to lock delay");
+}
+
+TEST(another_token_destroys_a_session_only_if_it_may_write_all_its_keys)
+{
+    static struct rights app = {.name = "app"};
+    const char *reason;
+    CHECK(key_prefixes_add(&app.write_keys, SPAN_TEXT("a"), &reason));
+    CHECK(key_prefixes_add(&app.write_keys, SPAN_TEXT("b"), &reason));
+    expect(BY("lock", "a", TWO) "," BY("lock", "b", TWO), 4, "'Errors':null");
+    for (const char *own = "ab"; *own != '\0'; own++) { /* either may be listed first */
+        static struct rights half = {.name = "app", .write_keys.list.count = 1};
+        half.write_keys.list.at[0] = SPAN(own, 1);
+        rights = &half;
+        CHECK(destroy(TWO) == ERR_DENIED);
+    }
+    rights = &app;
+    CHECK(destroy(TWO) == ERR_NONE && find(SPAN_TEXT(CONSUL_ALIVE_PREFIX TWO)) == NULL);
+}
+
 TEST(a_restored_header_is_not_a_lock)
 {
     expect(BY("lock", "a", ONE), 2, "'Errors':null");
@@ -335,6 +369,8 @@ TEST(a_token_uses_only_its_own_keys_and_sessions)
     CHECK(run(BY("unlock", "app/b", TWO)) == ERR_DENIED);
     CHECK(run(BY("check-session", "app/b", TWO)) == ERR_DENIED);
     CHECK(run(OP("get-tree", "ap", "")) == ERR_DENIED && run(OP("set", "x", "")) == ERR_DENIED);
+    CHECK(run(OP("delete-tree", "absent/", "")) == ERR_DENIED);
+    CHECK(run(OP("delete", "x", "")) == ERR_DENIED && run(OP("delete-cas", "x", "")) == ERR_DENIED);
 }
 
 TEST(malformed_and_large_transactions_are_rejected)

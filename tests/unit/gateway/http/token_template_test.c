@@ -76,4 +76,46 @@ TEST(the_permissions_of_a_signed_token_cannot_be_found_by_their_hash)
     CHECK(tokens_find_hash(&tokens, rights->salt) == NULL);
 }
 
+TEST(a_line_needs_all_its_claims_and_has_its_own_permissions)
+{
+    SCOPED(tokens) tokens = {0};
+    char wrong[TOKENS_WRONG_MAX];
+    const char *text = "a/{t} s/{t} s/{t}" SALT ISSUER " claim:staff=true claim:level=7\n"
+                       "a/{t} s/{t} -" SALT ISSUER;
+    CHECK(tokens_read(&tokens, SPAN_TEXT(text), wrong) == ERR_NONE);
+    for (int is_staff = 1; is_staff >= 0; is_staff--)
+        for (int level = 7; level <= 8; level++) {
+            json_auto_t *claims = json_pack("{s:s,s:s,s:s,s:b,s:i}", "iss", "i", "aud", "a", "t",
+                                            "acme", "staff", is_staff, "level", level);
+            const struct rights *rights =
+                tokens_find_signed(&tokens, tokens_match(&tokens, claims), claims);
+            CHECK_NUMBER(rights->write.list.count, is_staff && level == 7);
+        }
+}
+
+/* Returns true if the streams of `old` survive its replacement by `line`. */
+static bool is_same_line(const char *old, const char *line)
+{
+    SCOPED(token_template) a = {0}, b = {0};
+    CHECK(token_template_open(&a, SPAN_TEXT(old)) == NULL);
+    CHECK(token_template_open(&b, SPAN_TEXT(line)) == NULL);
+    return memcmp(a.digest, b.digest, HASH_SIZE) == 0;
+}
+
+TEST(any_change_of_a_line_but_its_limits_makes_it_another)
+{
+    static const char *const others[] = {
+        "b/{t} s/{t} -" SALT ISSUER,
+        "a/{t} - -" SALT ISSUER,
+        "a/{t} - s/{t}" SALT ISSUER,
+        "a/{t} s/{t} -" SALT ISSUER " read_keys=s/{t}/",
+        "a/{t} s/{t} -" SALT ISSUER " claim:sub=s",
+        "a/{t} s/{t} -" SALT " jwks=f claim:iss=i claim:aud=b",
+    };
+    const char *old = "a/{t} s/{t} -" SALT ISSUER;
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        CHECK(!is_same_line(old, others[i]));
+    CHECK(is_same_line(old, "a/{t}\ts/{t}  -" SALT ISSUER " streams=1"));
+}
+
 TEST_MAIN()
