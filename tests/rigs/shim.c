@@ -141,7 +141,7 @@ static bool fails_at(const char *call, int fd)
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     ssize_t size = readlink(link, path, sizeof path - 1);
     path[size > 0 ? size : 0] = '\0';
-    return fails(call, path);
+    return (is_watched(fd) || is_below(path)) && fails(call, path); /* fopen() bypasses open() */
 }
 
 static bool has_bad_page(const char *path)
@@ -297,12 +297,12 @@ PREAD(pread64)
 
 int fsync(int fd)
 {
-    return is_watched(fd) && fails_at("sync", fd) ? -1 : (int)syscall(SYS_fsync, fd);
+    return fails_at("sync", fd) ? -1 : (int)syscall(SYS_fsync, fd);
 }
 
 int fdatasync(int fd)
 {
-    return is_watched(fd) && fails_at("sync", fd) ? -1 : (int)syscall(SYS_fdatasync, fd);
+    return fails_at("sync", fd) ? -1 : (int)syscall(SYS_fdatasync, fd);
 }
 
 #define TRUNCATE(name)                                                                             \

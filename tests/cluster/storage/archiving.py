@@ -7,8 +7,8 @@ import subprocess
 from kit.backups import backup, restored
 from kit.commands import CHANGEAGENT as COMMAND, CORRUPT, USAGE, run_offline as run
 from kit.disks import flip
-from kit.files import read_bytes as read, write_file as write
-from kit.harness import ask_until, check, long_only, put_until_done, status, wait_for, wait_leader
+from kit.files import directory_in, read_bytes as read, write_file as write
+from kit.harness import ask_until, check, long_only, put_map, put_until_done, status, wait_for, wait_leader
 from kit.nodes import one_node
 from kit.retention import configure, put_large, wait_first_id
 
@@ -94,9 +94,10 @@ def test_an_archive_is_whole_after_every_kill_and_never_of_two_logs(sandbox):
         code, _, text = run("archive", directory, "-e", api)
         check(code == 0 and read(path) == whole, "cut to %d: code %d, %s" % (size, code, text))
     stranger = one_node(sandbox).places()["api"]
-    put_until_done(stranger, "another log")
-    code, _, text = run("archive", directory, "-e", stranger, "--timeout", "3000")
-    check(code != 0 and read(path) == whole, "of another log: code %d, %s" % (code, text))
+    for count in 1, 44, 1:  # shorter, equally long, and longer
+        put_map(stranger, {"changes": [{"data": "another log"}] * count})
+        code, _, text = run("archive", directory, "-e", stranger, "--timeout", "3000")
+        check(code != 0 and read(path) == whole, "of another log: code %d, %s" % (code, text))
     flip(path, len(whole) // 2)
     damaged = read(path)
     code, _, text = run("archive", directory, "-e", api)
@@ -107,6 +108,59 @@ def test_an_archive_is_whole_after_every_kill_and_never_of_two_logs(sandbox):
             ("archive", directory, "--hold", "x", "--for", "soon"), "--for"), (("archive", "/no/such/place/at/all"), "No such file"):
         code, _, text = run(*words, "-e", api)
         check(code == USAGE and wanted in text, "%s: code %d, %s" % (" ".join(words), code, text))
+
+
+def test_every_file_of_an_archive_is_verified_loaded_and_continued(sandbox):
+    api, there = (one_node(sandbox).places()["api"] for _ in range(2))
+    directory = directory_in(sandbox, "archive")
+
+    def path_of(first):
+        return os.path.join(directory, "%020d.dump" % first)
+
+    def write_three():
+        return [put_until_done(api, "change") for _ in range(3)]
+    for first in 1, 4, 7:
+        write_three()
+        write(path_of(first), run("dump", "-e", api, "--format", "binary", "--since", str(first - 1))[1])
+    lines = run("dump", "-e", api)[1].splitlines(True)
+    edited = [line.replace(b'"change"', b'"Change"') for line in lines]
+    for what, first, content in (("missing", 4, None), ("without its end", 4, read(path_of(4))[:-24]),
+                                 ("without its last change", 4, b"".join(lines[3:5])),
+                                 ("overlapping", 4, b"".join(lines[2:6])),
+                                 ("edited at the start of the log", 1, b"".join(edited[:1] + lines[1:3])),
+                                 ("edited at the start of a file", 4, b"".join(edited[3:4] + lines[4:6])),
+                                 ("edited at the end of the log", 7, b"".join(lines[6:8] + edited[8:]))):
+        intact = read(path_of(first))
+        os.remove(path_of(first))
+        if content is not None:
+            write(path_of(first), content)
+        check(run("verify", directory)[0] == CORRUPT, "%s: verify accepts it" % what)
+        code, text = load(there, directory)
+        check(code == 1, "%s: load: code %d, %s" % (what, code, text))
+        write(path_of(first), intact)
+    for until in range(1, 10):
+        code, text = load(there, directory, "--until", str(until))
+        check(code == 0 and run("dump", "-e", there)[1] == b"".join(lines[:until]), "to %d: %s" % (until, text))
+
+    write_three()
+    os.rename(path_of(7), path_of(8))
+    code, _, text = run("archive", directory, "-e", api)
+    check(code == USAGE and "not the one in its name" in text, "another name: code %d, %s" % (code, text))
+    os.rename(path_of(8), path_of(7))
+    write(path_of(10), b"")  # a kill between the file and its first change
+    check(run("archive", directory, "-e", api)[0] == 0, "an empty last file is refused")
+    check(b"sound: 12 changes, ids 1 to 12" in run("verify", directory)[1], "it has not continued at change 10")
+
+    late = directory_in(sandbox, "late")
+    write(os.path.join(late, os.path.basename(path_of(10))), b"")
+    check(run("archive", late, "-e", api)[0] == 0, "an empty only file is refused")
+    check(b"sound: 3 changes, ids 10 to 12" in run("verify", late)[1], "it has not begun at the id in the name")
+    check(run("archive", late, "-e", api, "--since", "10")[0] == USAGE, "another --since is accepted")
+
+    put_until_done(there, "another change 10")
+    for path in directory, path_of(7):
+        code, text = load(there, path, "--until", "10")
+        check(code == 1 and "different changes" in text, "into another log: code %d, %s" % (code, text))
 
 
 def test_an_archive_that_waits_holds_on_and_says_when_the_disk_is_full(sandbox):

@@ -185,6 +185,30 @@ TEST(a_trim_keeps_the_entries_after_the_last_flush)
     kit_threads_close(&threads);
 }
 
+TEST(a_trim_keeps_the_entries_of_a_server_that_catches_up)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    struct retention_cut decided;
+    struct message ask = {.type = MESSAGE_MAY_CUT};
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    furnish(&threads, &kit);
+    keep(&threads, &kit, 10);
+    ask.may_cut = (struct message_may_cut){.ts = kit.ts,
+                                           .last_index = kit.last,
+                                           .live_index = kit.last,
+                                           .down_index = kit.last,
+                                           .needed_entries = kit.last - 1500};
+    CHECK(link_send(&threads.to_state, 0, &ask) == ERR_NONE);
+    KIT_WAIT(&threads, threads.cut_answers > 0);
+    CHECK(retention_decode(bytes_span(&threads.cut_body), &decided) == ERR_NONE);
+    CHECK_NUMBER(decided.keep_index, 1500);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+}
+
 /* What the api is told of holders is what is applied, and the cut asks them. */
 TEST(a_holder_is_asked_by_the_cut_and_outlives_a_restart)
 {

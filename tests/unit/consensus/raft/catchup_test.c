@@ -401,8 +401,9 @@ TEST(after_a_snapshot_entries_are_sent_until_the_peer_has_caught_up)
     kit.raft->catchup_entries = 400;
     for (int round = 0; round < 2; round++) {
         uint64_t held = kit.raft->log.held, applied = kit.raft->applied;
-        catchup_link_down(kit.raft, peer);
         kit.raft->log.held = 900;
+        kit_acknowledge(&kit, SLOT_3, 52); /* the rest is only on the leader's disk */
+        catchup_link_down(kit.raft, peer);
         kit.raft->applied = kit.raft->log.last;
         peer->probing = false;
         CHECK(catchup_is_cheaper(kit.raft, peer) == (round == 1));

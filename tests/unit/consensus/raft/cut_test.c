@@ -189,6 +189,66 @@ TEST(a_peer_that_receives_entries_keeps_the_log_only_while_it_gains)
     kit_close(&kit);
 }
 
+TEST(a_peer_that_was_level_for_long_keeps_the_log_when_it_falls_behind)
+{
+    struct kit kit;
+    lead(&kit);
+    CHECK_NUMBER(kept_after(&kit, 0, 2, RAFT_STALLED_MS + REST_MS), 2);
+    CHECK_NUMBER(kept_after(&kit, 8, 2, REST_MS), 2);
+    kit_close(&kit);
+}
+
+/* Its lag is larger than ever before, because entries were written during the transfer. */
+TEST(a_peer_that_has_installed_a_snapshot_gains_from_its_new_lag)
+{
+    struct kit kit;
+    lead(&kit);
+    CHECK_NUMBER(kept_after(&kit, 0, 2, REST_MS), 2);
+    CHECK_NUMBER(kept_after(&kit, 18, 2, REST_MS), 2);
+    set_transfer(&kit, 4, 1000);
+    CHECK_NUMBER(kept_after(&kit, 0, 2, ALMOST_STALLED_MS), 4);
+    kit.raft->peers.at[SLOT_3].catchup = (struct catchup){0};
+    CHECK_NUMBER(kept_after(&kit, 0, 4, ALMOST_STALLED_MS), 4);
+    CHECK_NUMBER(kept_after(&kit, 0, 5, ALMOST_STALLED_MS), 5);
+    kit_close(&kit);
+}
+
+TEST(the_peer_that_is_furthest_behind_keeps_the_log)
+{
+    for (uint32_t behind = 0; behind < 2; behind++) {
+        struct kit kit;
+        struct message_may_cut ask = {0};
+        lead(&kit);
+        kit_propose(&kit, 8, 10, ENTRY_DATA);
+        kit_flush(&kit);
+        kit_stored(&kit, LIFE, 2);
+        for (uint64_t ms = 0; ms < 2 * RAFT_CUT_MS; ms += kit.raft->heartbeat_ms) {
+            kit_acknowledge(&kit, SLOT_2, behind == 0 ? 3 : 6);
+            kit_acknowledge(&kit, SLOT_3, behind == 1 ? 3 : 6);
+            kit_tick(&kit, kit.raft->heartbeat_ms);
+            const struct message *message = kit_out(&kit, MESSAGE_MAY_CUT, 0);
+            ask = message != NULL ? message->may_cut : ask;
+            kit_flush(&kit);
+        }
+        CHECK_NUMBER(ask.last_index - ask.needed_entries, 3);
+        kit_close(&kit);
+    }
+}
+
+TEST(a_new_leader_forgets_the_snapshot_that_it_sent_in_an_earlier_term)
+{
+    struct kit kit;
+    struct message_may_cut ask;
+    kit_open(&kit);
+    kit.raft->peers.at[SLOT_3].progress.snapshot_index = 2;
+    kit_elect(&kit);
+    kit_flush(&kit);
+    kit_stored(&kit, LIFE, 2);
+    kit_acknowledge(&kit, SLOT_2, 2);
+    CHECK(wait_for_ask(&kit, 2 * RAFT_CUT_MS, &ask) && ask.needed_entries == ask.last_index);
+    kit_close(&kit);
+}
+
 TEST(a_new_leader_keeps_the_log_for_a_peer_whose_position_it_does_not_know_yet)
 {
     struct kit kit;

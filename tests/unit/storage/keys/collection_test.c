@@ -137,6 +137,28 @@ TEST(a_collection_is_a_table_of_the_newest)
     node_close(&node);
 }
 
+/* While a flush runs, its changes are in a second collection behind the one that takes new ones. */
+TEST(a_key_that_is_also_in_a_running_flush_is_listed_once_with_its_newest_change)
+{
+    struct node node;
+    struct table table = {0};
+    SCOPED(collection) older = {0};
+    node_open(&node, 1);
+    for (uint32_t layer = 0; layer < 3; layer++) { /* state.db, the flush, and the newer changes */
+        for (uint32_t key = 0; key < KEYS; key++)
+            if (key >> layer & 1)
+                put_key(&node, &table, key, key / 8 == layer);
+        if (layer == 0)
+            write_state(&node);
+        if (layer == 1) {
+            older = node.flush.collection;
+            node.flush.collection = (struct collection){.older = &older};
+        }
+    }
+    check_keys(&node, &table);
+    node_close(&node);
+}
+
 /* R9: after put, put, delete of one key the collection is empty and the log holds three changes. */
 TEST(a_deleted_key_is_gone_and_its_changes_stay)
 {

@@ -84,6 +84,11 @@ TEST(a_snapshot_that_took_long_is_used_and_keeps_the_log_while_its_reader_advanc
     CHECK_NUMBER(snapshot_end_index(snapshot, later, now + 1), later);
     snapshot_was_read(snapshot, ready->size, now);
     CHECK_NUMBER(snapshot_end_index(snapshot, later, now + SNAPSHOT_READ_MS), later);
+
+    CHECK(snapshot_drop(snapshot) == ERR_NONE); /* the next one has not been read at all */
+    CHECK(make(&sender, &ready) == ERR_NONE);
+    snapshot_was_read(snapshot, 100, now);
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now + SNAPSHOT_IN_USE_MS - 1), end);
     sender_close(&sender);
 }
 

@@ -149,6 +149,70 @@ TEST(a_bit_that_is_another_is_found_or_hides_nothing)
     kit_drop(&kit);
 }
 
+static void run_sql(const char *path, const char *sql)
+{
+    sqlite3 *db;
+    CHECK(sqlite3_open(path, &db) == SQLITE_OK);
+    CHECK(sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK);
+    CHECK(sqlite3_close(db) == SQLITE_OK);
+}
+
+static void expect_from_each_check(const char *path, enum err err)
+{
+    CHECK_NUMBER(state_check_file(path), err);
+    CHECK_NUMBER(check_from(path, (struct state_check){0}), err);
+    CHECK_NUMBER(check_from(path, (struct state_check){.at_rest = true}), err);
+}
+
+/* Changes the count of cells in each leaf that has keys. Returns the number of such leaves. */
+static uint32_t spoil_each_leaf(const char *path)
+{
+    uint8_t page[KEYS_PAGE];
+    uint32_t leaves = 0;
+    FILE *file = fopen(path, "rb");
+    for (long at = 0; fread(page, 1, sizeof page, file) == sizeof page; at += KEYS_PAGE) {
+        if ((page[0] != 0x0a && page[0] != 0x0d) || !next_in(page, page, SPAN_TEXT("xxxxxxxx")))
+            continue;
+        uint8_t bits = page[4] ^ (page[4] - 1);
+        flip(path, at + 4, bits);
+        expect_from_each_check(path, ERR_CORRUPT);
+        flip(path, at + 4, bits);
+        leaves++;
+    }
+    CHECK(fclose(file) == 0);
+    return leaves;
+}
+
+TEST(a_changed_or_lost_row_is_found_among_the_keys_and_among_the_tombstones)
+{
+    static const char *const tables[] = {"keys", "tombstones"};
+    static const char *const spoils[] = {"id = id + 1", "removed = 1", "row = x'61'", "crc = 0"};
+    struct kit kit = kit_make();
+    struct names *names = bytes_zeroed(1, sizeof *names);
+    char path[256], sql[128];
+    snprintf(path, sizeof path, "%s/state.db", kit.dir);
+    fill(&kit, names);
+    for (size_t table = 0; table < COUNT_OF(tables); table++) {
+        if (table == 1)
+            run_sql(path, "CREATE TABLE tombstones(key BLOB PRIMARY KEY, id, removed, row, crc);"
+                          "INSERT INTO tombstones(rowid, key, id, removed, row, crc)"
+                          " SELECT id, key, id, removed, row, crc FROM keys; DELETE FROM keys");
+        run_sql(path, "VACUUM"); /* no free page keeps a copy of a key */
+        expect_from_each_check(path, ERR_NONE);
+        CHECK(spoil_each_leaf(path) > 20);
+        kit_shell("cp %s/state.db %s/whole", kit.dir, kit.dir);
+        for (size_t i = 0; i < 2 * COUNT_OF(spoils); i++) {
+            snprintf(sql, sizeof sql, "UPDATE %s SET %s WHERE rowid = %d", tables[table],
+                     spoils[i / 2], i % 2 == 0 ? 1 : KEYS);
+            run_sql(path, sql);
+            expect_from_each_check(path, ERR_CORRUPT);
+            kit_shell("cp %s/whole %s/state.db", kit.dir, kit.dir);
+        }
+    }
+    bytes_free(names);
+    kit_drop(&kit);
+}
+
 struct visits {
     uint64_t ids; /* a bit for each */
     uint32_t count, per_call;
