@@ -1,4 +1,5 @@
 """Filters by key, reads at an earlier point and histories, against a model."""
+import itertools
 import os
 import random
 import sqlite3
@@ -55,17 +56,26 @@ def check_filters(node, model, first_id=1):
 def test_the_past_is_exact_across_trims_restarts_and_a_snapshot(sandbox):
     cluster, model, rng = sandbox.cluster(1), Model(), random.Random(1)
     node = wait_level(wait_leader(cluster.nodes))
-    write_some(node, model, rng, 40)
-    model.fill_segment(node)
-    boundary = model.put(node, [("", b"in the second segment")])
-    write_some(node, model, rng, 20, KEYS[::2])  # these values are replaced before their segment is deleted
-    wait_for("a sealed file", lambda: sealed_files(node))
-    check_filters(node, model)
-    check_past(node, model, rng)
-    trim(node, len(model.changes) - boundary + 1)
-    wait_for("the deletion of a segment", lambda: len(segments(node)) == 1)
-    write_some(node, model, rng, 30)  # and these afterwards
-    check_filters(node, model, check_past(node, model, rng))
+    # Each key is a value, a deletion or untouched in each of three segments, in every combination.
+    fates = ["".join(fate) for fate in itertools.product("vd-", repeat=3)]
+
+    def write_fates(segment):
+        model.put(node, [("fate/" + fate, None if fate[segment] == "d" else b"%d" % segment)
+                         for fate in fates if fate[segment] != "-"])
+    write_fates(0)
+    for segment in 1, 2:  # the second deletion of a segment finds what the first has kept
+        write_some(node, model, rng, 40)
+        model.fill_segment(node)
+        boundary = model.put(node, [("", b"in the next segment")])
+        write_fates(segment)
+        write_some(node, model, rng, 20, KEYS[::2])  # these values are replaced before their segment is deleted
+        wait_for("a sealed file", lambda: sealed_files(node))
+        check_filters(node, model, check_past(node, model, rng))
+        first_id = trim(node, len(model.changes) - boundary + 1)
+        wait_for("the deletion of a segment", lambda: len(segments(node)) == 1)
+        write_some(node, model, rng, 30)  # and these afterwards
+        check(scan_at(node, prefix="", id=first_id - 1)[1] == model.state(first_id - 1), "the past has changed")
+        check_filters(node, model, check_past(node, model, rng))
     keep = len(model.changes) - model.put_ends[-20]
     trim(node, keep)
     node.kill()

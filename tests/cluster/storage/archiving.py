@@ -2,9 +2,10 @@
 import glob
 import json
 import os
+import signal
 import subprocess
 
-from kit.backups import backup, restored
+from kit.backups import backup, restore_in_place, restored
 from kit.commands import CHANGEAGENT as COMMAND, CORRUPT, USAGE, run_offline as run
 from kit.disks import flip
 from kit.files import directory_in, read_bytes as read, write_file as write
@@ -138,7 +139,7 @@ def test_every_file_of_an_archive_is_verified_loaded_and_continued(sandbox):
         code, text = load(there, directory)
         check(code == 1, "%s: load: code %d, %s" % (what, code, text))
         write(path_of(first), intact)
-    for until in range(1, 10):
+    for until in 1, 2, 3, 3, 4, 6, 7, 9:  # a load may be repeated
         code, text = load(there, directory, "--until", str(until))
         check(code == 0 and run("dump", "-e", there)[1] == b"".join(lines[:until]), "to %d: %s" % (until, text))
 
@@ -161,6 +162,22 @@ def test_every_file_of_an_archive_is_verified_loaded_and_continued(sandbox):
     for path in directory, path_of(7):
         code, text = load(there, path, "--until", "10")
         check(code == 1 and "different changes" in text, "into another log: code %d, %s" % (code, text))
+
+
+def test_a_running_archiver_stops_if_a_restore_has_replaced_its_last_change(sandbox):
+    node, directory, copy = one_node(sandbox), os.path.join(sandbox.dir, "archive"), os.path.join(sandbox.dir, "backup")
+    api = node.places()["api"]
+    put_until_done(api, "kept")
+    check(backup(node, copy)[0] == 0, "no backup")
+    put_until_done(api, "discarded")
+    archiver = sandbox.run([COMMAND, "archive", directory, "-e", api, "--follow"], stderr=subprocess.DEVNULL)
+    wait_for("the archive", lambda: b"sound: 2 changes" in run("verify", directory)[1], every=0.05)
+    archiver.send_signal(signal.SIGSTOP)  # it must not see the log while that is shorter than the archive
+    restore_in_place(sandbox, node, copy)
+    put_map(api, {"changes": [{"data": "of the new history"}] * 2})
+    archiver.send_signal(signal.SIGCONT)
+    wait_for("its end", lambda: archiver.poll() is not None or b"edited" in run("verify", directory)[1], every=0.05)
+    check(archiver.poll() == 1 and b"sound: 2 changes" in run("verify", directory)[1], "it has mixed two histories")
 
 
 def test_an_archive_that_waits_holds_on_and_says_when_the_disk_is_full(sandbox):

@@ -13,8 +13,8 @@ from kit.commands import CHANGEAGENT, check_exit, command, command_at, execute
 from kit.consumers import place, wait_position
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.disks import verify
-from kit.erasure import (LEVEL_ERASURE, Values, erase, finished, leader_first, marks_in, order, start_filled,
-                         wait_finished)
+from kit.erasure import (LEVEL_ERASURE, SIZES, Values, erase, finished, leader_first, marks_in, order,
+                         start_filled, wait_finished)
 from kit.files import directory_in, text_of
 from kit.gateway import Gateway
 from kit.harness import PATIENCE_S, Sandbox, check, has_long_form, log_of, long_only, wait_for, wait_leader
@@ -75,17 +75,19 @@ def test_a_member_that_is_down_is_named_and_finishes_later(sandbox: Sandbox) -> 
 
 
 def test_a_replica_that_is_down_is_named(sandbox: Sandbox) -> None:
-    (node,), _ = start_filled(sandbox, 1)
+    (node,), values = start_filled(sandbox, 1)
     replica = add_node(sandbox.clusters[0])
     member([node], *words_to_add(replica, "role=replica"))
     wait_finished([node, replica], order(node))
     replica.kill()
+    values.put(node, {f"app/kept{size}": None for size in SIZES})  # the first erasure has put them into state.db
     job = sandbox.run([CHANGEAGENT, "cluster", "erase-history", "--yes", "--wait", "1h", "-e", node.places()["api"]],
                       stderr=(log := sandbox.dir + "/erase.log"))
     wait_for("the command to name it", lambda: job.poll() is not None or "and is down" in text_of(log), every=0.1)
     check(job.poll() is None, "it has not waited for the replica: " + text_of(log))
     replica.start()
     check(job.wait(PATIENCE_S) == 0, text_of(log))
+    values.check_erased(node, replica)
 
 
 def test_each_hold_is_named_and_force_overrides_it(sandbox: Sandbox) -> None:

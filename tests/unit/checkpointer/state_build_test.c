@@ -169,8 +169,7 @@ void checkpoint_writer_close(struct checkpoint_writer *file)
 
 /* ---- tests ----------------------------------------------------------------------------------- */
 
-/* The listed checkpoints are no base: one is of another scope, and the log after the other is gone.
- */
+/* Neither listed checkpoint can be the base: one has another scope, and one is not usable. */
 static enum err build(const char *scope, uint64_t first_id, struct made_file *made)
 {
     char work[] = "/tmp/state_build_test_XXXXXX";

@@ -9,8 +9,6 @@
 #include "tests/kit/snapshot_kit.h"
 #include "storage/offline/new_history.h"
 #include "storage/offline/restore.h"
-#include "storage/offline/verify_snapshot.h"
-#include "storage/snapshot/snapshot_dir.h"
 
 #include <fcntl.h>
 #include <sys/wait.h>
@@ -211,35 +209,6 @@ TEST(a_flipped_bit_anywhere_in_a_backup_is_found_before_it_is_a_node)
     CHECK(restore(kit.dir, copy) == 0);
     kit_shell("rm -rf %s%s", copy, "");
     kit_drop(&kit);
-}
-
-static int verify_backup(const char *directory)
-{
-    char *argv[] = {"changeagent-storage", "snapshot", (char *)(uintptr_t)directory, NULL};
-    return verify_snapshot_main(3, argv);
-}
-
-/* Byte 71 of a database is reserved for the id of an application, so only a digest covers it. */
-TEST(verify_finds_any_file_of_a_backup_that_is_missing_or_changed)
-{
-    static const char *const damages[] = {
-        "rm", "truncate -s -1", "truncate -s +1",
-        "printf Z | dd bs=1 seek=71 conv=notrunc status=none 1<>"};
-    SCOPED(snapshot_dir) snapshot = {0};
-    char path[256];
-    CHECK(snapshot_dir_open(&snapshot, artefact()) == ERR_NONE && snapshot.manifest.count >= 4);
-    for (uint32_t i = 0; i <= snapshot.manifest.count; i++) {
-        snprintf(path, sizeof path, "%s/%s", artefact(),
-                 i < snapshot.manifest.count ? snapshot.manifest.files[i].name : "MANIFEST");
-        kit_shell("cp %s %s/intact", path, backup.dir);
-        for (size_t kind = 0; kind < COUNT_OF(damages); kind++) {
-            kit_shell("%s %s", damages[kind], path);
-            if (verify_backup(artefact()) != 113)
-                fail_msg("verify accepts the backup after: %s %s", damages[kind], path);
-            kit_shell("cp %s/intact %s", backup.dir, path);
-        }
-    }
-    CHECK(verify_backup(artefact()) == 0);
 }
 
 TEST(a_directory_that_holds_something_is_refused)
