@@ -193,7 +193,6 @@ def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
     token, line = new_token("a", "--read", "a")
     guarded = Gateway(sandbox, [node], *token_flags(sandbox, line), name="guarded")
     guesser = Follower("current=true", token).catch_up(guarded)
-    guesser.id = guesser.id.replace("0" * 64, "1" * 64)  # a reset would tell it that this hash is wrong
     Follower("tag=a&consumer=twice").catch_up(gateway)
     saved = save(sandbox, node)
     put(node, {"k0": "1"})
@@ -206,7 +205,8 @@ def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
     ahead.until(None)
     for each, resets in ((exact, 1), (ahead, 2), (half, 2)):
         same((each.catch_up(gateway).resets, each.state), (resets, numbers(4) | {"k1": 2}))
-    same(guesser.catch_up(guarded).resets, 1)
+    guesser.id = exact.id.replace(exact.id.split(".")[2], guesser.id.split(".")[2])
+    same(guesser.catch_up(guarded).resets, 2)  # or it would learn that it has guessed the hash of the new change
     same(len(successor.catch_up(gateway).warnings), 1)  # its predecessor may have seen the discarded change
     same(workers["hasty"].acknowledge(gateway, 410)["code"], "E_HISTORY")
     error = workers["hasty"].fails(gateway, 410)
