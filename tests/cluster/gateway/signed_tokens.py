@@ -176,7 +176,9 @@ def test_renewed_tokens_share_limits_and_idempotency_keys(sandbox):
           [1, 1, 2, 3, 4], "a key belongs to the line, the name and the subject")
     with open_stream(gateway, issuer.headers(tenant="a", sub="ann")), open_stream(gateway, issuer.headers(tenant="b")):
         wait_consumers(gateway, 2, admin)
-        gateway.json("GET", "/changes", None, dict(EVENTS, **issuer.headers(tenant="a", sub="bob")), 429)
+        for path, accept in ("/changes", EVENTS), ("/watch?prefix=shop/a/", {}), ("/follow?current=true", {}):
+            with send(gateway, path, dict(accept, **issuer.headers(tenant="a", sub="bob"))) as line:
+                check(" 429 " in read_until(line, "\r\n"), path)
 
 
 def test_withdrawing_a_key_or_a_line_ends_only_its_streams(sandbox):

@@ -112,6 +112,20 @@ TEST(only_a_valid_certificate_of_an_unknown_machine_is_adopted)
     CHECK(is_refused(&facts, "revoked"));
 }
 
+TEST(only_its_own_newer_certificate_prolongs_a_machine)
+{
+    const struct signer_facts facts = daily_request();
+    struct certificate shown[4];
+    for (size_t i = 0; i < COUNT_OF(shown); i++)
+        shown[i] = (struct certificate){
+            .name = facts.holder.name, .key = {7}, .until = facts.holder.until_s + 1};
+    shown[1].until--;
+    shown[2].name = SPAN_TEXT("edge.web2.3f9a2c");
+    shown[3].key[KEY_SIZE - 1] = 1;
+    for (size_t i = 0; i < COUNT_OF(shown); i++)
+        CHECK(signer_rules_lost_renewal(&facts, &shown[i]) == (i == 0));
+}
+
 TEST(a_known_key_must_match_its_name_in_full)
 {
     struct signer_facts facts[4];

@@ -98,6 +98,12 @@ TEST(rights_that_changed_are_others)
     CHECK(read_text("a x,y z " HASH) == ERR_NONE && tokens_have(&tokens, old));
     CHECK(read_text("") == ERR_NONE && !tokens_have(&tokens, old));
     rights_release(old);
+    CHECK(read_text("a * - " HASH) == ERR_NONE);
+    old = rights_acquire(first());
+    CHECK(read_text("a - - " HASH " monitor") == ERR_NONE && !tokens_have(&tokens, old));
+    CHECK(read_text("a - - " HASH) == ERR_NONE && !tokens_have(&tokens, old));
+    CHECK(read_text("a - * " HASH) == ERR_NONE && !tokens_have(&tokens, old));
+    rights_release(old);
 }
 
 TEST(limits_follow_the_hash_and_are_not_permissions)
