@@ -1,12 +1,15 @@
 // The engine of the Node library for engines_test.py: one call per line of JSON, and one line with its result.
+import { existsSync, fstatSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { createInterface } from "node:readline";
 
 const library = new URL(process.env.CHANGEAGENT_NODE ?? "../../build/node/index.js", import.meta.url);
-const modules = ["attempt", "encodings", "engine", "manual_ack", "page_queue", "place", "snapshot", "stale"];
-const { Attempt, ENCODINGS, Engine, ManualAck, PageQueue, Place, Request, Snapshot, StaleHold } =
+const modules = ["attempt", "encodings", "engine", "follow", "manual_ack", "mirror_file", "page_queue", "place", "snapshot",
+  "stale", "watcher"];
+const { Attempt, ENCODINGS, Engine, FollowerCore, ManualAck, MirrorFile, PageQueue, Place, Request, Snapshot, StaleHold, Watcher } =
   Object.assign({}, ...(await Promise.all(modules.map((name) => import(new URL(`${name}.js`, library))))));
 
-let engine, hold, ends, acks, queue, place;
+let engine, hold, ends, acks, queue, place, follower, messages, read;
 
 const calls = {
   open(count, timeoutMs) {
@@ -73,6 +76,52 @@ const calls = {
   place(name, ...given) {
     if (name === "finish") place.flush("history", ...given);
     else place[{ advance: "ack", note_page: "notePage" }[name] ?? name](...given);
+  },
+  open_follower({ all_tags: allTags = [], no_tags: noTags = [], current_until: currentUntil, ...start }, nowMs) {
+    const stream = { open() {}, receive: () => messages.shift(), close: () => (messages = []) };
+    messages = [];
+    follower = new FollowerCore(engine, stream,
+      { tags: [], allTags, noTags, currentUntil, key: "", prefix: "", since: 0, cursor: "", consumer: "", ...start }, nowMs);
+    read = (now) => {
+      const got = [];
+      for (let change; !follower.error && (change = follower.next(now));) got.push(change.id);
+      return follower.error ? [...got, follower.error.code] : got;
+    };
+  },
+  open_watch(start) {
+    const got = [], own = engine, ask = (request) => new Promise((resolve, reject) => {
+      request.done = (_, reply) => reply ? resolve(reply) : reject(request.error);
+      own.start(request, own.nowMs);
+    });
+    (async () => {
+      for await (const event of new Watcher({ engine, followers: new Set() }, ask, { prefix: "", ...start }))
+        got.push(event.change?.id ?? event.type);
+    })().catch((error) => got.push(error.code));
+    read = () => got.splice(0);
+  },
+  async save_twice(path, cursor) {
+    const done = [], handle = await open(new URL(import.meta.url)), prototype = Object.getPrototypeOf(handle), { write } = prototype;
+    await handle.close();
+    prototype.write = function (...given) {
+      done.push(given[3] ? "body" : "header");
+      return write.apply(this, given);
+    };
+    prototype.sync = prototype.datasync = async function () {
+      done.push(fstatSync(this.fd).isDirectory() ? "directory" : existsSync(path) ? "sync" : "sync-temporary");
+    };
+    const file = new MirrorFile(path, "", () => {});
+    for (const entries of [[["k", { data: Buffer.from("1"), fields: "f" }]], []])
+      file.save({ snapshot: new Snapshot(1, new Map(entries)), cursor, confirmed: 0 }, ["k"]);
+    await file.close();
+    return done.join(" ");
+  },
+  publish: (...frames) => messages.push(frames.map((frame) => Buffer.from(frame, "hex"))),
+  learn: (...given) => engine.learn(...given),
+  seen: () => engine.seen,
+  cursor: () => follower.isComplete() ? follower.position.print(engine, false) : "",
+  async read(nowMs) {
+    for (let turns = 0; turns < 8; turns++) await new Promise(setImmediate); // a watch may yield before each event
+    return read(nowMs);
   },
 };
 

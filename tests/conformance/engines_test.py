@@ -7,8 +7,10 @@ import os
 import random
 import subprocess
 import sys
+import tempfile
 import zlib
 from typing import Any, Callable, Optional
+from unittest import mock
 
 import msgpack
 
@@ -18,17 +20,33 @@ sys.path.insert(0, os.environ.get("CHANGEAGENT_PYTHON", os.path.join(HERE, "..",
 from changeagent._attempt import Attempt, Refusal  # noqa: E402
 from changeagent._encodings import ENCODINGS  # noqa: E402
 from changeagent._engine import Engine  # noqa: E402
+from changeagent._follow import Follower, Start  # noqa: E402
 from changeagent._manual_ack import ManualAck  # noqa: E402
+from changeagent._mirror_file import Header, MirrorFile  # noqa: E402
 from changeagent._page_queue import PageQueue  # noqa: E402
 from changeagent._place import Owner, Place  # noqa: E402
 from changeagent._request import Request  # noqa: E402
+from changeagent._saver import Saver  # noqa: E402
 from changeagent._stale import StaleHold  # noqa: E402
-from changeagent._state import State, Update  # noqa: E402
+from changeagent._state import Rows, State, Update  # noqa: E402
+from changeagent._watch import Watcher  # noqa: E402
+from changeagent.errors import Error  # noqa: E402
 from changeagent.types import Change, Token  # noqa: E402
 
 Message = dict[str, Any]
 Driver = Callable[..., Any]
 KIB, MIB = 1 << 10, 1 << 20
+
+
+class Stream(list[list[bytes]]):
+    def open(self, *_: Any) -> bool:
+        return True
+
+    def receive(self) -> Optional[list[bytes]]:
+        return self.pop(0) if self else None
+
+    def close(self) -> None:
+        self.clear()
 
 
 class PythonDriver:
@@ -123,6 +141,50 @@ class PythonDriver:
     def place(self, name: str, *given: Any) -> None:
         getattr(self.consumer, name)(*given)
 
+    def open_follower(self, start: Message, now_ms: int) -> None:
+        self.stream = Stream()
+        self.reader: Any = Follower(self.engine, self.stream, Start(**start), self.log, now_ms)
+
+    def open_watch(self, start: Message, _: int) -> None:
+        self.reader = Watcher(self.engine, "", start["cursor"], 0)
+
+    def publish(self, *frames: str) -> None:
+        self.stream.append([bytes.fromhex(frame) for frame in frames])
+
+    def learn(self, history: str, id: int) -> None:
+        self.engine.learn(history, id)
+
+    def seen(self) -> int:
+        return self.engine.seen
+
+    def cursor(self) -> Any:
+        return self.reader.cursor()
+
+    def read(self, now_ms: int) -> list[Any]:
+        """Returns the id of each change, the type of each other event, and the name of the error."""
+        got: list[Any] = []
+        try:
+            while (event := self.reader.next(now_ms)) is not None or not self.reader.is_waiting():
+                if event is not None:
+                    got.append(event.id if isinstance(event, Change) else type(event).__name__.lower())
+        except Error as error:
+            got.append(error.name)
+        return got
+
+    def save_twice(self, path: str, position: str) -> str:
+        calls, file, pwrite = [], MirrorFile(path, ""), os.pwrite
+
+        def write(fd: int, data: bytes, offset: int) -> int:
+            calls.append("body" if offset else "header")
+            return pwrite(fd, data, offset)
+
+        def sync(fd: int) -> None:
+            calls.append("directory" if os.path.isdir(fd) else "sync" if os.path.exists(path) else "sync-temporary")
+        with mock.patch.multiple(os, pwrite=write, fsync=sync), file.locked():
+            file.rewrite(Header(position, 0), Rows({"k": b"1"}, {"k": b""}))
+            file.append(file.load()[0], ["k"], Rows({}, {}))
+        return " ".join(calls)
+
 
 def node_driver(process: "subprocess.Popen[str]") -> Driver:
     def call(*command: Any) -> Any:
@@ -134,6 +196,7 @@ def node_driver(process: "subprocess.Popen[str]") -> Driver:
 
 class Play:
     """An engine whose nodes answer hellos after `rtt_ms`. The test sends all other replies."""
+    hello: Message = {}
 
     def __init__(self, driver: Driver, nodes: int = 2, rtt_ms: int = 1, timeout_ms: Optional[int] = None) -> None:
         self.driver, self.rtt_ms, self.now, self.answers_hellos = driver, rtt_ms, 1000, True
@@ -164,7 +227,7 @@ class Play:
             self.now = min([due_ms, end_ms] + [first[0] for first in self.arriving[:1]])
             while self.arriving and self.arriving[0][0] <= self.now:
                 _, slot, number = heapq.heappop(self.arriving)
-                self.receive({"verb": "hello_is", "req": number, "born": 1}, slot)
+                self.receive({"verb": "hello_is", "req": number, "born": 1, **self.hello}, slot)
         self.step()
 
     def start(self, verb: str) -> None:
@@ -639,6 +702,238 @@ def test_a_position_is_proven_only_if_no_earlier_process_can_have_passed_the_for
         assert report["position"] == 5 and report.get("proven", False) == (shared_id == 7)
 
 
+# ---- followers ----
+
+CLUSTER, OLD, NEW, OTHER = "c" * 32, "1" * 16, "2" * 16, "3" * 16
+HASH, NO_HASH = b"h" * 32, bytes(32)
+
+
+def cursor(id: int, history: str = OLD, hash: bytes = HASH, cluster: str = CLUSTER) -> str:
+    return "ca1.%s.%s.%d.%s" % (cluster, history, id, hash.hex())
+
+
+def rows(*ids: int) -> list[Message]:
+    return [{"id": id, "hash": HASH, "key": "k", "data": b""} for id in ids]
+
+
+class Reader(Play):
+    """A follower or a watch, by default after change 5. `got` has what it has delivered, and then its error."""
+    hello = {"cluster": CLUSTER, "history": OLD, "stream": "tcp://node:9"}
+
+    def __init__(self, driver: Driver, kind: str = "follower", nodes: int = 1, **start: Any) -> None:
+        super().__init__(driver, nodes)
+        self.got: list[Any] = []
+        driver("open_" + kind, {"cursor": cursor(5), **start}, self.now)
+        self.run()
+
+    def run(self, ms: int = 60) -> None:
+        for _ in range(3):
+            if not (self.got and str(self.got[-1]).startswith("E_")):
+                self.got += self.driver("read", self.now)
+            self.wait(ms // 2)
+
+    def answer(self, verb: str, **fields: Any) -> None:
+        self.reply(verb, **fields)
+        self.run()
+
+    def page(self, end: int, *ids: int, history: str = OLD, **fields: Any) -> None:
+        self.answer("list_is", **{"changes": rows(*ids), "scanned_to": end, "next": cursor(end, history),
+                                  "at_end": True, **fields})
+
+    def head(self, history: str = NEW, **fields: Any) -> None:
+        """By default, `history` continues the old one without a loss up to change 5."""
+        assert (self.sent[-1]["verb"], self.sent[-1].get("consistency")) == ("head", "linearizable")
+        self.answer("head_is", **{"cursor": cursor(9, history), "parent": OLD, "fork_id": 5, "fork_committed": True,
+                                  **fields})
+
+    def publish(self, verb: str, topic: bytes = b"a", **fields: Any) -> None:
+        self.driver("publish", topic.hex(), msgpack.packb({"verb": verb, "history": OLD, **fields}).hex())
+        self.run()
+
+    def event(self, id: int, prev: int, **fields: Any) -> None:
+        self.publish("event", prev=prev, **rows(id)[0], **fields)
+
+
+def test_a_follower_crosses_a_fork_only_with_a_proof(driver: Driver) -> None:
+    before, failed = {"fork_id": 4}, {"verb": "failed"}
+    cases: list[tuple[str, bytes, int, Message, Optional[Message]]] = [
+        (NEW, HASH, 5, {}, None),
+        (NEW, NO_HASH, 0, {}, None),
+        (OLD, HASH, 0, {"cursor": cursor(9)}, None),
+        (OLD, HASH, 0, {"cursor": ""}, None),
+        ("E_HISTORY", HASH, 6, {}, None),
+        ("E_HISTORY", HASH, 0, {"parent": OTHER}, None),
+        ("E_HISTORY", HASH, 0, {"cursor": cursor(9, NEW, cluster="d" * 32)}, None),
+        ("E_HISTORY", NO_HASH, 0, before, None),
+        ("E_HISTORY", NO_HASH, 0, {"fork_committed": False}, None),
+        ("E_HISTORY", HASH, 0, {**before, "cursor": cursor(9, NEW, NO_HASH)}, None),
+        (NEW, HASH, 5, before, {"verb": "list_is", "first_id": 6}),
+        ("E_HISTORY", HASH, 0, before, {"verb": "list_is", "first_id": 7}),
+        ("E_HISTORY", HASH, 0, before, {**failed, "error": "E_AHEAD"}),
+        ("E_HISTORY", HASH, 0, before, {**failed, "error": "E_TRUNCATED"}),
+        ("E_DENIED", HASH, 0, before, {**failed, "error": "E_DENIED"}),
+        (OLD, HASH, 0, before, {**failed, "error": "E_HISTORY"})]
+    for case in cases:
+        result, hash, learned, head, proof = case
+        play = Reader(driver, cursor=cursor(5, OLD, hash))
+        driver("learn", OLD, learned)
+        play.answer("failed", error="E_HISTORY")
+        play.head(**head)
+        if proof:
+            assert (play.sent[-1]["cursor"], play.sent[-1]["consistency"]) == (cursor(5, NEW), "linearizable"), case
+            play.answer(**proof)
+        if result.startswith("E_"):
+            assert play.got == [result] and driver("cursor") == cursor(5, OLD, hash), case
+        else:
+            assert not play.got and play.sent[-1].get("limit") != 1, case
+            assert play.sent[-1]["cursor"] == driver("cursor") == cursor(5, result, hash), case
+
+
+def test_a_follower_stays_in_its_history_while_another_node_serves_it(driver: Driver) -> None:
+    for other in OLD, NEW:
+        play = Reader(driver, nodes=2)
+        play.answer("failed", error="E_HISTORY")
+        play.head()
+        slot = play.sent[-1]["slot"]
+        assert slot != play.sent[-2]["slot"]
+        play.head(other)
+        assert play.sent[-1]["cursor"] == cursor(5, other) and (play.sent[-1]["slot"] == slot) == (other == OLD)
+
+
+def test_nothing_of_another_history_is_delivered_however_it_arrives(driver: Driver) -> None:
+    for way in "page", "event", "progress", "heartbeat":
+        play = Reader(driver)
+        if way == "page":
+            play.page(6, 6, history=NEW)
+        else:
+            play.page(5)
+            if way == "event":
+                play.event(6, 5, history=NEW)
+            else:
+                play.publish("progress", b"a" if way == "progress" else b"h", head=5, prev=5, history=NEW)
+        play.head(fork_id=4, cursor=cursor(9, NEW, NO_HASH))
+        assert play.got == ["E_HISTORY"], way
+
+
+def test_an_event_without_a_history_counts_only_on_a_connection_that_has_shown_ours(driver: Driver) -> None:
+    play = Reader(driver)
+    play.page(5)
+    play.publish("progress", head=5, prev=5, history="")
+    play.event(6, 5, history="")
+    assert play.got == []
+    play.publish("progress", head=5, prev=5)
+    play.event(6, 5, history="")
+    driver("publish", b"welcome".hex())
+    play.event(7, 6, history="")
+    assert play.got == [6] and play.sent[-1]["cursor"] == cursor(6)
+    play.page(6)
+    assert play.got == [6]
+
+
+def test_the_old_site_ends_a_follower_only_if_it_keeps_answering(driver: Driver) -> None:
+    play = Reader(driver)
+    play.answer("failed", error="E_HISTORY")
+    play.head()
+    for has_page, got in (False, []), (True, []), (False, []), (False, ["E_HISTORY"]):
+        if has_page:
+            play.page(5, history=NEW, at_end=False)
+        play.answer("failed", error="E_HISTORY")
+        play.head(OLD, parent=OTHER)
+        assert play.got == got
+        play.wait(20000)
+        play.run()
+
+
+def test_a_copy_of_current_values_has_no_cursor_and_crosses_no_fork_until_it_is_complete(driver: Driver) -> None:
+    for end in 8, 9:
+        play = Reader(driver, cursor=cursor(0), tags=["t"], current_until=7)
+        assert play.sent[-1]["current"] and play.sent[-1]["until"] == 7
+        play.page(3, 3, is_current=True, last_id=9, at_end=False)
+        play.page(7, 7, is_current=True, last_id=8)
+        assert "current" not in play.sent[-1] and play.sent[-1]["min_id"] == 9 and driver("cursor") == ""
+        play.page(end, end, at_end=False)
+        assert driver("cursor") == (cursor(9) if end == 9 else "")
+        play.answer("failed", error="E_HISTORY")
+        play.head(fork_id=9)
+        assert play.got == [3, 7, end] + ["E_HISTORY"] * (end == 8)
+
+
+def test_only_the_first_page_from_the_oldest_change_may_skip_a_trim(driver: Driver) -> None:
+    play = Reader(driver, cursor="", oldest=True)
+    play.answer("failed", error="E_TRUNCATED", first_id=4)
+    assert play.sent[-1]["since"] == 3
+    play.page(4, 4, at_end=False)
+    play.answer("failed", error="E_TRUNCATED", first_id=6)
+    assert play.got == [4, "E_TRUNCATED"]
+
+
+def test_a_trim_is_an_error_unless_the_stream_shows_that_it_had_no_change_of_the_tags(driver: Driver) -> None:
+    for verb in "event", "progress":
+        for prev in 5, 6:
+            play = Reader(driver, tags=["t"])
+            play.answer("failed", error="E_TRUNCATED", first_id=8)
+            play.publish(verb, b"tt\0", id=9, head=8, prev=prev)
+            assert play.got == ["E_TRUNCATED"] * (prev == 6)
+            assert prev == 6 or play.sent[-1]["cursor"] == cursor(8, OLD, NO_HASH)
+    filters: list[Message] = [{}, {"tags": ["t/*"]}, {"tags": ["t"], "no_tags": ["u"]}, {"tags": ["t"], "key": "k"},
+                              {"tags": ["t"], "all_tags": ["u"]}, {"tags": ["t"], "prefix": "k"}]
+    for filter in filters:
+        play = Reader(driver, **filter)
+        assert {name: play.sent[-1][name] for name in filter} == filter
+        play.answer("failed", error="E_TRUNCATED", first_id=8)
+        assert play.got == ["E_TRUNCATED"], filter
+
+
+def test_a_follower_from_now_starts_at_a_head_that_has_what_the_client_has_seen(driver: Driver) -> None:
+    play = Reader(driver)
+    driver("learn", OLD, 7)
+    driver("open_follower", {"now": True}, play.now)
+    play.run()
+    assert play.sent[-1].get("min_id") == 7 and driver("cursor") == ""
+    play.answer("head_is", id=8, hash=HASH, cursor=cursor(8))
+    assert play.sent[-1]["cursor"] == cursor(8)
+    play.page(9, 8, 9)
+    assert play.got == [9] and driver("seen") == 9
+
+
+def test_each_node_that_lags_is_given_the_whole_timeout(driver: Driver) -> None:
+    play = Reader(driver)
+    for has_page in False, True, False, False:
+        assert not play.got
+        if has_page:
+            play.page(5, at_end=False)
+        play.reply("failed", error="E_AHEAD")
+        play.wait(20000)
+        play.run()
+    assert play.got == ["E_AHEAD"]
+
+
+# ---- watches ----
+
+def test_a_watch_continues_where_its_last_page_ended_also_after_an_error(driver: Driver) -> None:
+    play, resume = Reader(driver, "watch"), bytes(17) + bytes.fromhex(OLD)
+    play.answer("watch_page", reset=True, changes=rows(2, 3), resume=resume)
+    assert play.sent[-1]["resume"] == resume and not play.sent[-1].get("cursor")
+    play.answer("watch_page", changes=rows(4), synced=True, id=9, cursor=cursor(9))
+    assert play.sent[-1]["cursor"] == cursor(9) and not play.sent[-1].get("resume")
+    count = len(play.sent)
+    play.answer("failed", error="E_NO_LEADER")
+    assert [sent["cursor"] for sent in play.sent[count:]] == [cursor(9)]
+    play.answer("failed", error="E_DENIED")
+    assert play.got == ["reset", 2, 3, 4, "synced", "E_DENIED"]
+
+
+def test_a_watch_takes_a_page_of_another_history_only_if_no_node_serves_its_own(driver: Driver) -> None:
+    for other in OLD, NEW:
+        for end in {"synced": True, "cursor": cursor(2, NEW)}, {"resume": bytes(17) + bytes.fromhex(NEW)}:
+            play = Reader(driver, "watch", nodes=2)
+            driver("learn", OLD, 7)
+            play.answer("watch_page", reset=True, id=2, **end)
+            assert not play.got
+            play.head(other)
+            assert play.got[:1] == ["reset"] * (other == NEW) and (other == OLD or driver("seen") == 2)
+
+
 # ---- the states of a mirror ----
 
 def test_a_snapshot_keeps_its_state_through_later_updates_and_resets(driver: Driver) -> None:
@@ -656,6 +951,50 @@ def test_a_snapshot_keeps_its_state_through_later_updates_and_resets(driver: Dri
     assert driver("snapshots", updates, keys) == expected
 
 
+def test_a_file_is_synced_before_each_header_or_name_that_commits_it(driver: Driver) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        calls = driver("save_twice", os.path.join(folder, "file"), cursor(1))
+    assert calls.endswith("header sync-temporary directory body sync header sync"), calls
+
+
+def check_that_a_shared_file_always_has_the_state_of_its_cursor() -> None:
+    """Only in Python do several mirrors append to one file. They lag, are reset, restart, and meet a full disk."""
+    dice = random.Random(1)
+    logs = {history: [(dice.choice("abcdef"), dice.choice([None, b"%d" % id])) for id in range(400)]
+            for history in (OLD, NEW)}
+
+    def state_at(position: str) -> Message:
+        _, _, history, id, _ = position.split(".")
+        return {key: value for key, value in dict(logs[history][:int(id)]).items() if value}
+
+    with tempfile.TemporaryDirectory() as folder, mock.patch("os.fsync"):
+        path = os.path.join(folder, "file")
+        savers, newest = [Saver(path, "", State(), mock.Mock()) for _ in range(2)], 0
+        for _ in range(1500):
+            saver, choice = dice.choice(savers), dice.random()
+            state = saver._state
+            if choice < 0.02:
+                savers[savers.index(saver)] = saver = Saver(path, "", State(), mock.Mock())
+                saver.load()
+            elif choice < 0.6 or not state.cursor:
+                update = Update(choice < 0.06 or not state.cursor)
+                history = dice.choice([OLD, OLD, OLD, NEW]) if update.is_reset else state.cursor.split(".")[2]
+                id = max(state.id, newest - dice.randrange(4)) + dice.randrange(2)
+                changes = state_at(cursor(id, history)).items() if update.is_reset else logs[history][state.id:id]
+                for key, value in dict(changes).items():
+                    update.add(Change(value or b"", key=key, delete=value is None))
+                changed, newest = state.changed_keys(update), max(newest, id)
+                saver.note(update, changed)
+                state.publish(update, changed, id, cursor(id, history))
+            elif choice < 0.65:
+                with mock.patch("os.pwrite", side_effect=OSError("no space")):
+                    saver._try_to_save()
+            else:
+                saver._try_to_save()
+                header, saved, _ = MirrorFile(path, "").load()
+                assert saved.values == state_at(header.cursor) and int(header.cursor.split(".")[3]) >= state.id
+
+
 def run_all(driver: Driver) -> None:
     for name, test in globals().items():
         if name.startswith("test_"):
@@ -664,6 +1003,7 @@ def run_all(driver: Driver) -> None:
 
 if __name__ == "__main__":
     run_all(PythonDriver())
+    check_that_a_shared_file_always_has_the_state_of_its_cursor()
     if os.path.exists(os.path.join(HERE, "..", "..", "build", "node", "index.js")):
         with subprocess.Popen(["node", os.path.join(HERE, "engine_driver.mjs")], stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, text=True) as child:

@@ -17,7 +17,7 @@ enum kind { PUT, PUT_PRIVATE, PUT_WITHOUT_KEEPING, DELETE, DELETE_WITH_TAG, KIND
 struct write {
     enum kind kind;
     uint8_t key, tag;
-    bool is_retry, has_deadline;
+    bool is_retry, has_deadline, is_unordered;
     bool has_outcome;
     bool was_overtaken; /* by the first attempt of a later write, which this node cannot prevent */
 };
@@ -30,7 +30,7 @@ struct world {
     uint64_t seed, random, other_txid;
     struct bytes proposals, effects, tags; /* on their way to the log, and to the api */
     size_t proposals_taken;
-    uint64_t lookup; /* the lookup that `tags` answers */
+    uint64_t lookup, connection; /* the lookup that `tags` answers, and its queue */
 };
 
 #define REQUIRE(world, condition)                                                     \
@@ -194,6 +194,7 @@ static void send_write(struct world *world)
     message.put = (struct message_put){.txid = SPAN(txid, TXID_SIZE),
                                        .born = BORN,
                                        .attempt = write->is_retry ? 2 : 1,
+                                       .unordered = write->is_unordered,
                                        .keep_private = write->kind != PUT_WITHOUT_KEEPING,
                                        .body = bytes_span(&body)};
     writes_put(world->api, &(struct frontend_route){0}, &message);
@@ -206,11 +207,14 @@ static void advance_lookup(struct world *world)
     const struct write_queue *queue = write_queues_find(&world->api->write_queues, 0);
     struct message reply = {.type = MESSAGE_KEY_TAGS_ARE};
     if (world->lookup != 0) {
+        reply.key_tags_are.connection = world->connection;
         reply.key_tags_are.ticket = world->lookup;
         reply.key_tags_are.list = bytes_span(&world->tags);
         CHECK(deletions_on_tags(world->api, 0, &reply) == ERR_NONE);
         world->lookup = 0;
     } else if (queue != NULL) {
+        queue = queue->lookup == 0 && queue->side != NULL ? queue->side : queue;
+        world->connection = queue->names[0].connection;
         world->lookup = queue->lookup;
         list_tags(world, &world->tags);
     }
@@ -323,6 +327,93 @@ TEST(a_missed_deadline_lets_no_retry_overtake_a_stale_one)
         CHECK(apply_proposal(&world, true));
         CHECK_NUMBER(world.log.effect.err, i == 1 ? ERR_ABORTED : EFFECT_STALE);
     }
+    world_close(&world);
+}
+
+/* Runs rounds while the leader commits nothing. Returns a bit for each write proposed so far. */
+static uint32_t proposed_after_rounds(struct world *world)
+{
+    uint32_t bits = 0;
+    struct span record;
+    struct entry entry;
+    write_queues_set_all_ready(&world->api->write_queues); /* as the api's timer does */
+    for (int i = 0; i < 8; i++) {
+        end_turn(world);
+        advance_lookup(world);
+    }
+    for (struct span rest = bytes_span(&world->proposals); entry_next(&rest, &record);) {
+        CHECK(entry_decode(record, &entry) == ERR_NONE);
+        bits |= 1u << load_u64(entry.txid + 3);
+    }
+    return bits;
+}
+
+/* The tag "b" of key 0 has a validator, which holds the deletion of that key. */
+TEST(a_held_deletion_is_overtaken_only_if_it_is_unordered_and_only_by_writes_of_other_keys)
+{
+    const struct {
+        struct write next;
+        bool is_unordered, overtakes;
+    } cases[] = {{{DELETE, .key = 1}, true, true},
+                 {{DELETE, .key = 1}, false, false},
+                 {{PUT_WITHOUT_KEEPING, .key = 1}, true, true},
+                 {{PUT_WITHOUT_KEEPING, .key = 0}, true, false},
+                 {{PUT, .key = 0}, true, false},
+                 {{DELETE_WITH_TAG, .key = 0}, true, false},
+                 {{PUT_WITHOUT_KEEPING, .key = 1, .tag = 1}, true, false}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct world world = {.count = 2, .keys = 2, .writes = {{DELETE}, cases[i].next}};
+        world_open(&world);
+        world.api->state.validators.count = 1;
+        world.api->state.validators.at[0].tag[0] = 'b';
+        world.writes[0].is_unordered = world.writes[1].is_unordered = cases[i].is_unordered;
+        write_elsewhere(&world, &(struct write){.tag = 1}, world.other_txid++);
+        write_elsewhere(&world, &(struct write){.key = 1}, world.other_txid++);
+        send_write(&world);
+        CHECK_NUMBER(proposed_after_rounds(&world), 1);
+        world.api->base.loop.now_ms += 100;
+        send_write(&world);
+        CHECK_NUMBER(proposed_after_rounds(&world), cases[i].overtakes ? 3 : 1);
+        CHECK(apply_proposal(&world, false));
+        report_effects(&world);
+        CHECK_NUMBER(proposed_after_rounds(&world), 3);
+        world_close(&world);
+    }
+}
+
+TEST(writes_behind_one_that_the_client_will_resend_are_refused_too)
+{
+    const enum err errors[] = {ERR_BUSY, ERR_LIMIT};
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        struct world world = {.count = 3, .keys = 1, .writes = {{DELETE}, {PUT}, {DELETE}}};
+        uint8_t txid[TXID_SIZE];
+        world_open(&world);
+        while (world.sent < world.count)
+            send_write(&world);
+        kit_txid(1, txid);
+        writes_give_up(world.api, pending_writes_find(&world.api->pending_writes, txid, 0),
+                       errors[i], NULL);
+        CHECK_NUMBER(proposed_after_rounds(&world), errors[i] == ERR_BUSY ? 1 : 5);
+        world_close(&world);
+    }
+}
+
+TEST(a_lookup_that_is_lost_is_resent_and_its_second_reply_proposes_nothing)
+{
+    struct world world = {.count = 1, .keys = 1, .writes = {{DELETE}}};
+    world_open(&world);
+    send_write(&world);
+    end_turn(&world);
+    advance_lookup(&world);
+    const struct write_queue *queue = write_queues_find(&world.api->write_queues, 0);
+    uint64_t ticket = world.lookup, now_ms = world.api->base.loop.now_ms += 1000;
+    write_queues_set_all_ready(&world.api->write_queues);
+    end_turn(&world);
+    CHECK(queue->lookup == ticket && queue->lookup_ms == now_ms);
+    CHECK_NUMBER(proposed_after_rounds(&world), 1);
+    size_t size = world.proposals.size;
+    world.lookup = ticket;
+    CHECK(proposed_after_rounds(&world) == 1 && world.proposals.size == size);
     world_close(&world);
 }
 
