@@ -29,6 +29,7 @@ from changeagent._request import Request  # noqa: E402
 from changeagent._saver import Saver  # noqa: E402
 from changeagent._stale import StaleHold  # noqa: E402
 from changeagent._state import Rows, State, Update  # noqa: E402
+from changeagent._state_follow import StateFollower  # noqa: E402
 from changeagent._watch import Watcher  # noqa: E402
 from changeagent.errors import Error  # noqa: E402
 from changeagent.types import Change, Token  # noqa: E402
@@ -143,7 +144,8 @@ class PythonDriver:
 
     def open_follower(self, start: Message, now_ms: int) -> None:
         self.stream = Stream()
-        self.reader: Any = Follower(self.engine, self.stream, Start(**start), self.log, now_ms)
+        kind = StateFollower if start.get("checkpoint") else Follower
+        self.reader: Any = kind(self.engine, self.stream, Start(**start), self.log, now_ms)
 
     def open_watch(self, start: Message, _: int) -> None:
         self.reader = Watcher(self.engine, "", start["cursor"], 0)
@@ -908,6 +910,49 @@ def test_each_node_that_lags_is_given_the_whole_timeout(driver: Driver) -> None:
     assert play.got == ["E_AHEAD"]
 
 
+def check_that_python_delivers_again_what_it_has_taken_back(driver: PythonDriver) -> None:
+    """As after an exception in next() or next_batch()."""
+    for is_live in False, True:
+        play = Reader(driver)
+        if is_live:
+            play.page(5)
+            for id in 6, 7:
+                driver.publish(b"a".hex(), msgpack.packb({"verb": "event", "history": OLD, "id": id}).hex())
+        else:
+            play.reply("list_is", changes=rows(6, 7, 8), scanned_to=8, next=cursor(8))
+            assert driver.reader.next(play.now) is None
+        assert [driver.reader.next(play.now).id, driver.reader.more(play.now).id] == [6, 7]
+        driver.reader.take_back()
+        assert driver.cursor() == cursor(5)
+        play.run()
+        if is_live:
+            assert play.sent[-1]["cursor"] == cursor(5)
+            play.page(8, 6, 7, 8)
+        assert play.got == [6, 7, 8]
+
+
+def check_that_python_resets_a_copy_only_when_it_has_a_state_to_load(driver: PythonDriver) -> None:
+    """The cluster has no checkpoint. In Node, this part of the follower needs sockets."""
+    for error, tags, first_id, end in (("E_TRUNCATED", [], 1, "E_TRUNCATED"), ("E_AHEAD", [], 2, "E_TRUNCATED"),
+                                       ("E_AHEAD", [], 1, "log"), ("E_AHEAD", ["t/*"], 2, "log"),
+                                       ("E_TRUNCATED", ["t/*"], 7, "current")):
+        play = Reader(driver, checkpoint=True, tags=tags)
+        driver.learn(OLD, 5)
+        for _ in range(2 if error == "E_AHEAD" else 1):
+            play.reply("failed", error=error)
+            play.wait(30000)
+            play.run()
+        assert play.sent[-1]["verb"] == "checkpoints" and driver.seen() == (0 if error == "E_AHEAD" else 5)
+        play.answer("checkpoints_are", first_id=first_id)
+        play.run()
+        assert play.got == [end] * (end == "E_TRUNCATED") and driver.cursor() == cursor(5)
+        if not play.got:
+            play.page(1, is_current=end == "current", last_id=9)
+            assert play.got == ["reset"] and driver.cursor() == ("" if end == "current" else cursor(0, OLD, NO_HASH))
+            assert play.sent[-1]["cursor"] == cursor(0, OLD, NO_HASH)
+            assert play.sent[-1].get("until") == (9 if end == "current" else None)
+
+
 # ---- watches ----
 
 def test_a_watch_continues_where_its_last_page_ended_also_after_an_error(driver: Driver) -> None:
@@ -1003,6 +1048,8 @@ def run_all(driver: Driver) -> None:
 
 if __name__ == "__main__":
     run_all(PythonDriver())
+    check_that_python_delivers_again_what_it_has_taken_back(PythonDriver())
+    check_that_python_resets_a_copy_only_when_it_has_a_state_to_load(PythonDriver())
     check_that_a_shared_file_always_has_the_state_of_its_cursor()
     if os.path.exists(os.path.join(HERE, "..", "..", "build", "node", "index.js")):
         with subprocess.Popen(["node", os.path.join(HERE, "engine_driver.mjs")], stdin=subprocess.PIPE,
