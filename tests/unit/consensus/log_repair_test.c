@@ -205,6 +205,9 @@ TEST(other_messages_and_other_clusters_are_left_alone)
     message.peer.cluster[0] ^= 1;
     CHECK(log_repair_on_peer_message(&stage.repair, SLOT_2, &message) && state_count == 0);
     message.peer.cluster[0] ^= 1;
+    message.peer.history ^= 1;
+    CHECK(log_repair_on_peer_message(&stage.repair, SLOT_2, &message) && state_count == 0);
+    message.peer.history ^= 1;
     message.peer.to = 9;
     CHECK(log_repair_on_peer_message(&stage.repair, SLOT_2, &message) && state_count == 0);
     close_stage(&stage);

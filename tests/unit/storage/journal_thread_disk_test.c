@@ -91,6 +91,24 @@ TEST(a_full_disk_acknowledges_nothing_until_there_is_room)
     stage_drop(stage);
 }
 
+/* A consensus that has restarted uses the same tickets for other requests. */
+TEST(what_waits_for_room_is_dropped_by_the_next_load)
+{
+    SCOPED(bytes) records = {0};
+    struct stage *stage = make_voted(&records);
+    full = 1;
+    store(stage, 2, LIFE, bytes_span(&records));
+    vote(stage, 3, 2, LIFE);
+    load(stage);
+    CHECK(stage->disk_state != DISK_SPACE_ENOUGH);
+    full = 0;
+    await(stage, &stage->disk_state, DISK_SPACE_ENOUGH); /* the tick that would write them */
+    load(stage);
+    CHECK(stage->stored_ticket == 0 && stage->loaded_last == 0);
+    CHECK(stage->balloted == 1 && stage->loaded_term == 1);
+    stage_drop(stage);
+}
+
 /* What statvfs shows does not help there. */
 TEST(a_quota_is_a_full_disk)
 {

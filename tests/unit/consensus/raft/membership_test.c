@@ -23,7 +23,8 @@ TEST(one_configuration_at_a_time)
 {
     struct kit kit;
     lead(&kit);
-    CHECK(ask(&kit, "set node=3 name=three")->error.size == 0);
+    const struct message_members_are *are = ask(&kit, "set node=3 name=three");
+    CHECK(are->error.size == 0 && !are->done);
     CHECK(kit.raft->log.last == 3 && core_config_index(kit.raft) == 3);
     CHECK(entry_kind_of(raft_log_record(&kit.raft->log, 3)) == ENTRY_CONFIG);
     CHECK(!ask(&kit, "set node=2 name=two")->done);
@@ -93,7 +94,7 @@ TEST(no_joint_configuration_without_both_majorities_in_sight)
 TEST(a_leader_that_nobody_succeeds_goes_when_it_is_known)
 {
     struct kit kit;
-    bool counted_itself = false, was_out = false;
+    bool counted_itself = false, was_out = false, handed_over_in_joint = false;
     lead(&kit);
     ask(&kit, "remove node=1");
     for (int i = 0; i < 120 && kit.raft->role == ROLE_LEADER; i++) {
@@ -111,6 +112,7 @@ TEST(a_leader_that_nobody_succeeds_goes_when_it_is_known)
             CHECK(kit.raft->role == ROLE_LEADER); /* nobody has said that it knows */
         }
         was_out = was_out || out;
+        handed_over_in_joint |= active(&kit)->joint && kit.raft->transfer.running;
         acknowledge(&kit, SLOT_2, kit.raft->log.last, was_out && !out ? 0 : kit.raft->commit);
         acknowledge(&kit, SLOT_3, kit.raft->log.last, kit.raft->commit);
         kit_flush(&kit);
@@ -118,11 +120,61 @@ TEST(a_leader_that_nobody_succeeds_goes_when_it_is_known)
     }
     struct raft_status status;
     raft_status(kit.raft, &status);
-    CHECK(was_out && !counted_itself);
+    CHECK(was_out && !counted_itself && handed_over_in_joint);
     CHECK(kit.raft->role == ROLE_OUTSIDE && strcmp(status.role_name, "removed") == 0);
     CHECK(kit.raft->term == 2);
     kit_tick(&kit, 100000);
     CHECK(kit_out(&kit, MESSAGE_VOTE, 0) == NULL); /* and never campaigns */
+    kit_close(&kit);
+}
+
+/* Runs for a second, in which node 2 keeps up and node 3 reaches `match`; 0: it is silent. */
+static void run_with_third_at(struct kit *kit, uint64_t match)
+{
+    for (int i = 0; i < 10; i++) {
+        kit_flush(kit);
+        if (kit->raft->store_count > 0)
+            kit_stored(kit, LIFE, 2);
+        acknowledge(kit, SLOT_2, kit->raft->log.last, kit->raft->commit);
+        if (match > 0)
+            acknowledge(kit, SLOT_3, min_u64(match, kit->raft->log.last), kit->raft->commit);
+        kit_tick(kit, 100);
+    }
+}
+
+TEST(a_learner_that_has_fallen_silent_or_behind_is_not_promoted)
+{
+    for (int silent = 0; silent < 2; silent++) {
+        struct kit kit;
+        lead(&kit);
+        ask(&kit, "set node=3 role=replica");
+        run_with_third_at(&kit, UINT64_MAX);
+        uint64_t match = silent ? 0 : kit.raft->log.last;
+        ask(&kit, "set node=2 name=two");
+        run_with_third_at(&kit, match);
+        ask(&kit, "promote node=3");
+        run_with_third_at(&kit, match);
+        CHECK(active(&kit)->at[2].now == MEMBER_LEARNER && !active(&kit)->joint);
+        run_with_third_at(&kit, UINT64_MAX);
+        CHECK(active(&kit)->at[2].now == MEMBER_VOTER);
+        kit_close(&kit);
+    }
+}
+
+TEST(a_leader_that_is_removed_first_hands_over_to_a_voter_that_stays)
+{
+    struct kit kit;
+    struct message message = {.type = MESSAGE_MEMBERS_ASK};
+    message.members_ask.ops =
+        (struct texts){.at = {SPAN_TEXT("remove node=1"), SPAN_TEXT("remove node=2")}, .count = 2};
+    lead(&kit);
+    kit_tell(&kit, INPUT_MEMBERS, &message);
+    kit_flush(&kit);
+    kit_stored(&kit, LIFE, 2);
+    acknowledge(&kit, SLOT_2, 3, 2);
+    kit_flush(&kit);
+    CHECK(kit.raft->transfer.running && kit.raft->transfer.target == SLOT_3);
+    CHECK(!active(&kit)->joint);
     kit_close(&kit);
 }
 

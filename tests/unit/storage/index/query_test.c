@@ -4,7 +4,18 @@
 #include "tests/kit/texts_kit.h"
 #include "tests/kit/test.h"
 
+#include <time.h>
+
 enum { IDS_MAX = 1000 };
+
+static time_t leap_s; /* how far the clock moves each time that it is read */
+
+int clock_gettime(clockid_t clock, struct timespec *now)
+{
+    static time_t now_s = 1;
+    *now = (struct timespec){.tv_sec = now_s += leap_s};
+    return 0;
+}
 
 /* What a change of the kit's log is known to be: read once, without a filter. */
 struct all {
@@ -270,6 +281,7 @@ TEST(below_the_first_id_is_truncated)
         CHECK(span_is(ask(&node, wrong[i], NULL)->error, "E_TRUNCATED"));
     const struct message_read early[] = {/* the newest of that time may be among what was cut */
                                          {.since_time = 1},
+                                         {.since_time = 1, .since = 98},
                                          {.at_time = all.ts[50]},
                                          {.at_time = ts - 1},
                                          {.at_time = 1, .limit = 1},
@@ -290,6 +302,52 @@ TEST(below_the_first_id_is_truncated)
     CHECK(page->prev_id == first);
     CHECK(!page->at_start); /* there was more */
     bytes_close(&all.rows);
+    node_close(&node);
+}
+
+TEST(a_search_of_trimmed_changes_that_runs_out_of_time_proves_nothing)
+{
+    struct node node;
+    struct message_read read = {.tags = texts_of("rare odd/*"), .no_tags = texts_of("odd/*")};
+    open_node(&node, true);
+    node.segments.first_id = node.segments.last_id;
+    for (leap_s = 1; leap_s >= 0; leap_s--)
+        CHECK(span_is(ask(&node, read, NULL)->error, "E_TRUNCATED"));
+    leap_s = 0;
+    read.tags = texts_of("odd/*");
+    CHECK(ask(&node, read, NULL)->error.size == 0);
+    node_close(&node);
+}
+
+TEST(a_skip_checks_its_position_as_a_page_does)
+{
+    struct node node;
+    const struct query_callbacks callbacks = {0};
+    struct message_read read = {.since = 98};
+    uint64_t id = read.since;
+    open_node(&node, true);
+    node.segments.first_id = 100;
+    CHECK(query_skip(&node.segments, &callbacks, &read, &node.buffers, &id) == ERR_TRUNCATED);
+    id = read.since = node.segments.last_id + 1;
+    CHECK(query_skip(&node.segments, &callbacks, &read, &node.buffers, &id) == ERR_AHEAD);
+    node_close(&node);
+}
+
+TEST(an_intact_record_of_another_log_is_not_returned)
+{
+    struct node node;
+    struct log_kit other = {.last = 1, .term = 1, .ts = 1001};
+    node_open(&node, 1);
+    struct segment *file = node.files[0];
+    CHECK(store_begin(&file->store) == ERR_NONE && segment_truncate(file, 2) == ERR_NONE);
+    CHECK(segment_append(file, kit_put(&other, 2, 1, 3, NULL, "other")) == ERR_NONE);
+    CHECK(store_commit(&file->store) == ERR_NONE);
+    for (int pushed = 0; pushed < 2; pushed++) {
+        const struct message_read read = {.until = 3, .is_pushed = pushed};
+        const struct message_page *page = ask(&node, read, NULL);
+        CHECK(span_is(page->error, "E_CORRUPT") && page->rows.size == 0);
+    }
+    kit_close(&other);
     node_close(&node);
 }
 

@@ -2,6 +2,23 @@
 #include "storage/log/ballot.h"
 #include "tests/kit/storage_kit.h"
 
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static uint32_t syncs;
+
+int fsync(int fd)
+{
+    syncs++;
+    return (int)syscall(SYS_fsync, fd);
+}
+
+int fdatasync(int fd)
+{
+    syncs++;
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
 static void open_ballot(struct ballot *ballot, const struct kit *kit)
 {
     CHECK(ballot_open(ballot, kit_path(kit, "ballot.db"), 77) == ERR_NONE);
@@ -49,7 +66,8 @@ TEST(a_vote_is_given_once_per_term)
     CHECK(ballot_vote(&ballot, 5, 0, SPAN("", 0)) == ERR_BAD_REQUEST);
     CHECK(ballot_vote(&ballot, 4, 2, SPAN("", 0)) == ERR_BAD_REQUEST);
     CHECK(ballot.vote == 2);
-    CHECK(ballot_vote(&ballot, 6, 3, SPAN("", 0)) == ERR_NONE);
+    syncs = 0;
+    CHECK(ballot_vote(&ballot, 6, 3, SPAN("", 0)) == ERR_NONE && syncs > 0);
     kit_drop(&kit);
 }
 
@@ -60,6 +78,7 @@ TEST(a_damaged_directory_never_votes_again_by_itself)
     open_ballot(&ballot, &kit);
     CHECK(ballot_vote(&ballot, 5, 2, SPAN("", 0)) == ERR_NONE);
     CHECK(ballot_mark_damaged(&ballot, "test", 99, 8, "") == ERR_NONE);
+    CHECK(ballot_mark_damaged(&ballot, "test", 99, 7, "") == ERR_NONE && ballot.term == 8);
     CHECK(ballot_vote(&ballot, 9, 0, SPAN("", 0)) == ERR_NONE);
     ballot_close(&ballot);
     open_ballot(&ballot, &kit);
@@ -71,14 +90,20 @@ TEST(a_damaged_directory_never_votes_again_by_itself)
 
 TEST(a_row_with_a_wrong_checksum_is_refused)
 {
-    struct kit kit = kit_make();
-    struct ballot ballot = {0};
-    open_ballot(&ballot, &kit);
-    CHECK(store_run(&ballot.store, "UPDATE ballot SET term = 9") == ERR_NONE);
-    ballot_close(&ballot);
-    CHECK(ballot_open(&ballot, kit_path(&kit, "ballot.db"), 1) == ERR_CORRUPT);
-    ballot_close(&ballot);
-    kit_drop(&kit);
+    static const char *const columns[] = {"term",       "vote",   "note",  "incarnation",
+                                          "generation", "newest", "damage"};
+    for (size_t i = 0; i < COUNT_OF(columns); i++) {
+        struct kit kit = kit_make();
+        struct ballot ballot = {0};
+        char sql[64];
+        open_ballot(&ballot, &kit);
+        snprintf(sql, sizeof sql, "UPDATE ballot SET %s = 9", columns[i]);
+        CHECK(store_run(&ballot.store, sql) == ERR_NONE);
+        ballot_close(&ballot);
+        CHECK(ballot_open(&ballot, kit_path(&kit, "ballot.db"), 1) == ERR_CORRUPT);
+        ballot_close(&ballot);
+        kit_drop(&kit);
+    }
 }
 
 TEST_MAIN()

@@ -3,6 +3,21 @@
 #include "storage/file/pragma.h"
 #include "tests/kit/journal_kit.h"
 
+#include <sys/stat.h>
+#include <sys/syscall.h>
+
+static struct bench *watched;
+static size_t files_synced; /* in its log, at the last sync of that directory */
+
+int fsync(int fd)
+{
+    struct stat synced, log;
+    if (watched != NULL && fstat(fd, &synced) == 0 && stat(watched->journal.dir->path, &log) == 0 &&
+        synced.st_ino == log.st_ino)
+        files_synced = files(watched);
+    return (int)syscall(SYS_fsync, fd);
+}
+
 TEST(what_was_appended_is_there_after_a_restart)
 {
     struct bench *bench = bench_make();
@@ -44,6 +59,39 @@ TEST(a_conflicting_tail_is_replaced_with_all_behind_it)
     bench_reopen(bench);
     check_end(bench, 8);
     CHECK(bench->recovery.found.may_vote);
+    bench_drop(bench);
+}
+
+TEST(each_cut_lowers_the_mark_and_the_lowest_one_is_reported)
+{
+    static const uint64_t cuts[] = {10, 6, 9}, lowest[] = {10, 6, 6};
+    struct bench *bench = bench_make();
+    _Atomic uint64_t truncated_from = 0;
+    bench->journal.truncated_from = &truncated_from;
+    append(bench, 10, 1, 50);
+    for (size_t i = 0; i < COUNT_OF(cuts); i++) {
+        CHECK(journal_sync_high_water(&bench->journal) == ERR_NONE);
+        rewind_to(bench, cuts[i]);
+        append(bench, 5, 2 + i, 50);
+        CHECK(bench->journal.high_water.index == cuts[i] - 1 && truncated_from == lowest[i]);
+    }
+    bench_drop(bench);
+}
+
+TEST(a_write_that_fails_halfway_can_be_repeated)
+{
+    struct bench *bench = bench_make();
+    struct store *store = &journal_newest(&bench->journal)->store;
+    SCOPED(bytes) records = {0};
+    append(bench, 2, 1, 50);
+    kit_add_many(&bench->kit, 3, 1, 50, &records);
+    CHECK(store_run(store, "CREATE TEMP TRIGGER fails BEFORE INSERT ON log WHEN new.idx = 5 "
+                           "BEGIN SELECT RAISE(ABORT, 'refused'); END") == ERR_NONE);
+    CHECK(write_all(&bench->journal, bytes_span(&records)) != ERR_NONE);
+    CHECK(store_run(store, "DROP TRIGGER fails") == ERR_NONE);
+    CHECK(write_all(&bench->journal, bytes_span(&records)) == ERR_NONE);
+    bench_reopen(bench);
+    check_end(bench, 5);
     bench_drop(bench);
 }
 
@@ -161,7 +209,10 @@ TEST(a_tail_is_replaced_across_files)
     append(bench, BIGS_A_FILE + 3, 1, BIG - ENTRY_HEADER_SIZE);
     CHECK(files(bench) == 2);
     rewind_to(bench, 12);
+    watched = bench;
     append(bench, 2, 3, 100);
+    watched = NULL;
+    CHECK(files_synced == 1);
     check_end(bench, 13);
     CHECK(files(bench) == 1);
     bench_reopen(bench);

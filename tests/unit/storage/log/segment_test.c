@@ -78,6 +78,11 @@ TEST(a_hole_is_noticed)
     struct kit kit = kit_make();
     struct segment *segment = make(&kit, 20);
     CHECK(store_run(&segment->store, "DELETE FROM log WHERE idx = 9") == ERR_NONE);
+    SCOPED(bytes) out = {0};
+    uint64_t last;
+    CHECK(segment_read(segment, 1, 20, 100000, &out, &last) == ERR_CORRUPT && last == 8);
+    CHECK(store_run(&segment->store, "UPDATE log SET idx = 9 WHERE idx = 10") == ERR_NONE);
+    CHECK(segment_read(segment, 9, 9, 100000, &out, &last) == ERR_CORRUPT);
     segment_close(segment);
     CHECK(segment_open(segment, kit_path(&kit, "00000007-00000000000000aa.db")) == ERR_CORRUPT);
     segment_free(segment);
@@ -175,6 +180,10 @@ TEST(configurations_are_found_newest_first)
     CHECK(count == 2);
     CHECK(entry_index_of(bytes_span(&out)) == 21);
     CHECK(entry_index_of(SPAN(out.data + 228, 228)) == 11);
+    CHECK(store_run(&segment->store,
+                    "UPDATE log SET record = substr(record, 1, 128) || zeroblob(100) "
+                    "WHERE idx = 11") == ERR_NONE);
+    CHECK(segment_configs(segment, 30, 2, &out, &count) == ERR_CORRUPT);
     segment_free(segment);
     kit_drop(&kit);
 }
