@@ -1,7 +1,9 @@
 """Keys with a TTL, and conditions on prefixes."""
 import os
+import time
 
 from kit.backups import backup, restored
+from kit.clocks import HOUR, restart_with_clock, set_clock
 from kit.commands import command
 from kit.harness import alone_when_long, check, long_only, must_stay, status, wait_for, wait_leader
 from kit.keys import Model, expect, history, request, rows_of_keys, set_settings, try_put
@@ -39,6 +41,18 @@ def test_a_key_expires_with_its_tags_unless_it_was_written_again(sandbox):
     node = next(node for node in cluster.nodes if node is not leader)
     wait_for("the expiry under a new leader", lambda: not exists(node, "later"), every=0.05)
     check(exists(node, "renewed") and exists(node, "permanent"), "a key expired that was written again")
+
+
+def test_a_key_lives_for_its_ttl_when_the_clock_jumps(sandbox):
+    """When the first key has expired, the leader's term is too old to protect the second one."""
+    node = wait_level(one_node(sandbox))
+    restart_with_clock(node, 0)
+    for hours in 1, 2:
+        began = time.monotonic()
+        put(node, with_ttl("k", 2))
+        set_clock(node, hours * HOUR)
+        wait_for("the expiry", lambda: put(node, {}) and not exists(node, "k"), every=0.1)
+        check(time.monotonic() - began >= 2, "it expired early")
 
 
 def test_a_ttl_that_is_not_valid_is_rejected(sandbox):

@@ -10,6 +10,7 @@ from kit.gate import Gate
 from kit.gateway import call, node_and_gateway, put_keys
 from kit.harness import Sandbox, check, wait_for
 from kit.keys import trim
+from kit.retention import configure
 from kit.shell import Shell, head, publish, same
 from kit.stages import Fleet, staged, start_fleet, version
 from kit.validators import StatusValidator, set_validator
@@ -153,17 +154,40 @@ def test_a_large_write_keeps_an_edit_also_after_it_has_lost_many_attempts(sandbo
     same([fleet.value(key) for key in ("app/z-last", "app/d2/998", fleet.marker_key)], [b"edit", b"v2\n", None])
 
 
-def test_a_large_write_that_is_rejected_before_its_first_change_removes_its_markers(sandbox: Sandbox) -> None:
-    fleet, validator = start_fleet(sandbox, []), StatusValidator()
-    validator.status = 422
-    gate = Gate(fleet.endpoint, lambda: fleet.value(fleet.marker_key))
-    process = fleet.start_publisher(version("v2", is_large=True), "--large", "--stat", gate=gate)
-    check(gate.wait_held(process), "publish has exited")
-    set_validator(fleet.node, url=validator.url, prefix="app/0-first", timeout_ms=3000)
-    gate.open()
-    check("may be incomplete" not in fleet.finish(process, 1), "the hint is wrong")
-    gate.close()
-    same([fleet.value(key) for key in ("app/0-first", "app/d1//incomplete", fleet.marker_key)], [b"v1\n", None, None])
+def test_a_rejected_large_write_removes_its_markers_only_if_the_prefix_is_complete(sandbox: Sandbox) -> None:
+    def publish_until_rejected(name: str, key: str, is_complete: bool, *flags: str) -> None:
+        before, validator.status = fleet.value(fleet.marker_key), 200
+        gate = Gate(fleet.endpoint, lambda: fleet.value(fleet.marker_key) != before)
+        files = version(name, *("d1/" + name + letter for letter in "abcd"))
+        process = fleet.start_publisher(files, "--large", "--stat", *flags, gate=gate)
+        check(gate.wait_held(process), "publish has exited")
+        validator.status = 422
+        set_validator(fleet.node, url=validator.url, prefix=key, timeout_ms=3000)
+        gate.open()
+        same(" incomplete" not in fleet.finish(process, 1), is_complete)
+        gate.close()
+        same([fleet.value(key) is None for key in ("app/d1//incomplete", fleet.marker_key)], [is_complete] * 2)
+    fleet, validator = start_fleet(sandbox, ["edge.canary"]), StatusValidator()
+    configure(fleet.endpoint, {"limits.changes": 4})
+    publish_until_rejected("v2", "app/0-first", True)
+    same(fleet.value("app/0-first"), b"v1\n")
+    publish_until_rejected("v3", "app/z-last", False)
+    publish_until_rejected("v4", "app/0-first", False)  # the part of v3 is still there
+    validator.status = 200
+    fleet.publish(version("v1"), "--large", "--stat", "--wait-for", "edge.*")
+    publish_until_rejected("v5", "app/0-first", False, *staged(1))  # the plan says that v5 is promoted
+
+
+def test_a_large_write_stops_when_another_writer_takes_one_of_its_markers(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    for name, key in ("v2", "app/d2//incomplete"), ("v3", fleet.marker_key):
+        files = version(name, is_large=True)
+        gate, process = hold_behind_marker(fleet, fleet.publish_words(files), files["0-first"])
+        fleet.run("put", key, json.dumps(fleet.document(key) | {"tree": "other"}))
+        gate.open()
+        fleet.finish(process, 10)
+        gate.close()
+        same((fleet.value("app/z-last"), fleet.document(key).get("tree")), (b"v1\n", "other"))
 
 
 def test_a_claim_holds_no_machine_back(sandbox: Sandbox) -> None:

@@ -117,6 +117,19 @@ def test_a_release_survives_forgotten_deletions_unless_one_was_in_its_prefix(san
     fleet.machines[0].wait_live(version("v2"))
 
 
+def test_a_trial_ends_if_its_machine_has_missed_the_deletion_of_the_plan(sandbox: Sandbox) -> None:
+    """The watch on the plan is reset, and no change follows. The restart drops the request that was waiting."""
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    canary = fleet.machines[0]
+    start_baking(fleet, "v2").kill()
+    canary.process.send_signal(signal.SIGSTOP)
+    fleet.node.restart()
+    deletion = int(fleet.run("delete", "--key", fleet.plan_key).stdout)
+    forget_deletions(fleet, deletion - 1)
+    canary.process.send_signal(signal.SIGCONT)
+    canary.check_reloads("v1", "v2", "v1")
+
+
 def test_a_release_whose_prefix_has_changed_does_not_block_the_next_one(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox, ["edge.canary"])
     fleet.publish(version("v2"), *staged(1), "--no-promote")

@@ -111,12 +111,13 @@ def test_sync_rejects_hostile_keys_and_runs_none_of_them(sandbox):
     good = files_at(model)
     target.start("--check", "true", "--reload", NOTE_RELOAD).wait_files(good)
     hostile = ["../escaped", "../../../../escaped", "b/../../escaped", outside, ".", "..", "./b", "b//c", "b/", "",
-               "n" * 300, "n" * 300 + "/b", "a/b", "d/d", "b\0c"]
+               "n" * 300, "n" * 300 + "/b", "a/b", "d/d", "../escaped//index", "b\0c"]
     for count, name in enumerate(hostile, 1):
         put_files(model, node, {**dict.fromkeys(hostile[:count - 1]), name: b"x", "a": b"2"})
         target.wait_log("was not applied: a key", count)
         line = text_of(target.log).splitlines()[-1]
         check(PREFIX + name.replace("\0", "\\0") in line, "%r is not named: %s" % (name, line))
+        check(".." not in name or "the path component" in line, "only the file system has stopped it: " + line)
     target.stop()
     target.once(code=1)
     check(target.files() == good and len(target.versions()) == 1 and len(reloads(sandbox)) == 1, "it went live")
@@ -240,11 +241,12 @@ def test_sync_combines_the_changes_that_arrive_during_a_command(sandbox):
 def test_sync_repeats_an_interrupted_reload_even_offline(sandbox):
     _, node, model = node_and_model(sandbox)
     put_files(model, node, {"a": b"1"})
-    target, hanging = Target(sandbox, node, "live"), NOTE_RELOAD + "; exec sleep 100"
+    target, hanging = Target(sandbox, node, "live"), "echo $$ > pid; trap 'exit 0' TERM;" + NOTE_RELOAD
     for count, end in enumerate([target.kill, target.stop], 1):
-        target.start("--reload", hanging)
+        target.start("--reload", hanging + "; for _ in $(seq 1000); do sleep 0.1; done")
         wait_for("the reload", lambda count=count: len(reloads(sandbox)) == count)
         end()
+        wait_for("the end of the shell", lambda: not tool.start_time(int(text_of(os.path.join(sandbox.dir, "pid")))))
     node.kill()
     for _ in range(2):
         target.once("--reload", NOTE_RELOAD, "--timeout", "100", code=4)
@@ -257,7 +259,8 @@ def test_sync_kills_a_slow_command_but_not_a_service_that_it_started(sandbox):
     _, node, model = node_and_model(sandbox)
     put_files(model, node, {"a": b"1"})
     target = Target(sandbox, node, "live")
-    said = target.once("--command-timeout", "1s", "--check", "sleep 100 & echo $! > pid; wait", code=1)
+    stubborn = "trap 'exit 0' TERM; (trap '' TERM; exec sleep 100 >&- 2>&-) & echo $! > pid; wait"
+    said = target.once("--command-timeout", "1s", "--check", stubborn, code=1)
     check("check: timed out after 1 s" in said and target.read() is None, said)
     pid = text_of(os.path.join(sandbox.dir, "pid")).strip()
     wait_for("the end of its child", lambda: not pid or not tool.start_time(int(pid)))

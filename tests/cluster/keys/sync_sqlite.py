@@ -1,6 +1,7 @@
 """`changeagent sync --sqlite`: the tables, and the readers of the file."""
 import contextlib
 import os
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -133,6 +134,20 @@ def test_edits_of_the_rows_are_reported_until_the_next_change(sandbox):
     target.wait_files(files_at(model))
     wait_for("the end of the report", lambda: not any(details()))
     check(query(target.path, "SELECT * FROM mine") == [], "the table of the application is changed")
+
+
+def test_an_edited_copy_that_replaces_the_file_is_repaired(sandbox):
+    _, node, model = node_and_model(sandbox)
+    put_files(model, node, {"a": b"1", "b": b"2"})
+    target = Target(sandbox, node, "flags.db", sqlite=True)
+    target.once()
+    query(shutil.copy(target.path, sandbox.dir + "/copy"), "UPDATE changes SET data = 'edit' WHERE key = 'app/b'")
+    target.start()
+    put_files(model, node, {"a": b"3"})
+    target.wait_files(files_at(model))
+    os.replace(sandbox.dir + "/copy", target.path)
+    put_files(model, node, {"a": b"4"})
+    target.wait_files(files_at(model))
 
 
 def test_edits_are_reported_if_an_earlier_release_has_left_an_empty_table(sandbox):

@@ -27,11 +27,23 @@ def test_an_undo_takes_effect_once_and_never_passes_another_write(sandbox):
         shell.run(*undo, change)
         same((shell.run("get", "t/a", "--raw"), head(shell)), ("good", later + 1))
     shell.run(*undo, later + 1, code=3)
+    shell.fails(10, "was changed after", *undo, good)
     last, = publish_each(shell, "last")
     shell.fails(10, "change %d" % last, *undo, bad)
     shell.put("other", "")
     trim(shell.node)
     shell.fails(7, "trimmed", *undo, last)
+
+
+def test_an_undo_does_not_mistake_another_rollback_for_its_own(sandbox):
+    shell, undo = Shell(sandbox), ["rollback", "t/", "--yes", "--undo"]
+    first, _, bad = publish_each(shell, "first", "good", "bad")
+    shell.run("rollback", "t/", "--yes", "--to", first)
+    shell.fails(10, "was changed after", *undo, bad)
+    worse, = publish_each(shell, "worse")
+    shell.run(*undo, worse)
+    shell.fails(3, "stands for a rollback", *undo, worse + 1)
+    same(head(shell), worse + 1)
 
 
 def test_an_undo_of_a_failed_release_says_what_is_live(sandbox):

@@ -3,6 +3,7 @@ import os
 
 import pytest
 from kit.commands import command
+from kit.gate import Gate
 from kit.harness import Skipped, check, long_only, wait_for
 from kit.nodes import one_node, wait_level
 from kit.outbox import (IN_USE, RELAY, ROLE, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived, recipe,
@@ -168,6 +169,25 @@ def test_a_row_that_cannot_be_parked_stays_in_the_outbox(sandbox, obstacle):
         shop.sql("DROP FUNCTION skip CASCADE")
         shop.wait_empty()
         check(shop.sql("SELECT key FROM changeagent.rejected") == "bad", "the row is not parked once")
+
+
+def test_a_rejected_row_is_not_parked_if_another_relay_has_noted_a_new_put_for_it(sandbox):
+    """That put may arrive, and the row would be both parked and in the log."""
+    def act_as_other_relay():
+        if b"bad-row" in gate.pending and not noted:
+            noted.append(shop.sql("UPDATE changeagent.relay SET txid = set_byte(txid, 15, get_byte(txid, 15) # 255);"
+                                  "SELECT encode(txid, 'hex') FROM changeagent.relay"))
+        elif noted and bytes.fromhex(noted[0]) in gate.pending:
+            validator.status = 200
+    (node, validator), noted = rejecting_node(sandbox), []
+    with Postgres() as shop:
+        shop.sql("INSERT INTO changeagent.outbox (key, data) VALUES ('bad-row', 'a')")
+        gate = Gate(node.places()["api"], act_as_other_relay)
+        Relay(sandbox, shop, [], argv=[*PARK, "--endpoints", gate.endpoint])
+        shop.wait_empty()
+        gate.close()
+        check(shop.sql("TABLE changeagent.rejected") == "", "the row is parked")
+        check_arrived(node, ["a"])
 
 
 @long_only

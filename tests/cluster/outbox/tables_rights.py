@@ -114,6 +114,30 @@ def test_every_function_has_its_own_search_path(sandbox):
             check(types and all(one.startswith("pg_catalog.") for one in types), (name, types))
 
 
+def test_the_owner_gets_fixed_settings_and_only_the_rights_that_it_needs(sandbox):
+    with Shop() as shop:
+        shop.own("CREATE TABLE fee (id int PRIMARY KEY, amount money); SELECT changeagent.publish('fee', 'fee/{id}')")
+        for name in "capture", "digests", "resend":
+            settings = shop.sql("SELECT lower(unnest(proconfig)) FROM pg_proc WHERE proname = '%s'" % name).split("\n")
+            check({"row_security=on", "timezone=utc", "datestyle=iso", "intervalstyle=iso_8601", "extra_float_digits=1",
+                   "bytea_output=hex"} <= set(settings) and "lc_monetary=" in str(settings), (name, settings))
+        check(shop.sql("SELECT proname FROM pg_proc WHERE pronamespace = 'changeagent'::regnamespace AND prosecdef "
+                       "AND has_function_privilege('app', oid, 'EXECUTE') ORDER BY 1").split() ==
+              ["read_last_id", "restore_last_id", "share_last_id"], "every role may act as the owner")
+        shop.sql("CREATE ROLE publisher")
+        set_owner = "SELECT changeagent.set_owner('publisher')"
+        check("would break the published table" in shop.try_sql(set_owner).stderr, "the table is broken silently")
+        shop.sql("SELECT changeagent.unpublish('fee');" + set_owner)
+        held = shop.sql(HELD % "publisher")
+        check("CREATE" not in held and re.findall(r"tracked\|(\w+)", held) == ["INSERT", "SELECT", "UPDATE"], held)
+        # As if a superuser upgraded a schema that has no table `tracked`.
+        shop.sql("REVOKE ALL ON changeagent.tracked FROM publisher; ALTER TABLE changeagent.tracked OWNER TO postgres;"
+                 "ALTER SEQUENCE changeagent.last_value OWNER TO postgres;" + schema_of(RELAY))
+        check(shop.sql(HELD % "publisher") == held, shop.sql(HELD % "publisher"))
+        check(shop.sql("SELECT DISTINCT relowner::regrole FROM pg_class "
+                       "WHERE relnamespace = 'changeagent'::regnamespace") == "owner", "the installer is locked out")
+
+
 @pytest.mark.parametrize("flags", [[], ["--no-acl"]], ids=["acl", "no-acl"])
 @pytest.mark.parametrize("role", ["changeagent-outbox", "app"])
 def test_a_role_with_usage_runs_no_code_as_the_owner(sandbox, role, flags):

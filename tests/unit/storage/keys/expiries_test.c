@@ -97,6 +97,26 @@ TEST(a_lock_does_not_wait_for_keys_that_an_election_has_postponed)
     CHECK(it.deleted[lock] && !it.deleted[postponed]);
 }
 
+TEST(a_key_that_was_written_again_stays_in_either_search)
+{
+    static const uint8_t hash[HASH_SIZE];
+    static const uint32_t renewed[] = {1, BATCH + 10};
+    struct fixture it;
+    fixture_open(&it);
+    add_keys(&it, BATCH + 10, NOW_TS, 3);
+    for (size_t i = 0; i < COUNT_OF(renewed); i++) {
+        SCOPED(bytes) row = {0};
+        char text[16];
+        snprintf(text, sizeof text, "%06u", renewed[i]);
+        const struct change change = {.has_key = true, .key = SPAN(text, 6)};
+        change_row_encode(++it.last_id, 1, hash, &change, &row);
+        CHECK(state_keys_put(&it.state.keys, change.key,
+                             &(struct state_key){it.last_id, false, bytes_span(&row)}) == ERR_NONE);
+    }
+    find_batch(&it, 60000);
+    CHECK(!it.deleted[1] && it.deleted[2] && it.deleted[BATCH + 9] && !it.deleted[BATCH + 10]);
+}
+
 TEST(a_batch_has_each_key_once)
 {
     struct fixture it;
