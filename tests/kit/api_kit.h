@@ -11,7 +11,7 @@
 #include "common/text.h"
 #include "tests/kit/test.h"
 
-enum { KIT_INDEX = 20, KIT_ID = 10, KIT_TS = 1000000, KIT_REPLIES_MAX = 16 };
+enum { KIT_INDEX = 20, KIT_ID = 10, KIT_TS = 1000000, KIT_REPLIES_MAX = 16, KIT_PEERS_MAX = 8 };
 
 static struct api *api;
 static const struct frontend_route client = {.conn = 1};
@@ -28,6 +28,12 @@ static struct {
     uint32_t reply_count, replies_taken;
     struct message sent[MESSAGE_TYPE_MAX]; /* the last of each type, to consensus or storage */
     uint32_t sent_count[MESSAGE_TYPE_MAX];
+    struct {
+        uint8_t key[KEY_SIZE];
+        struct conn_group *group;
+        void *attachment;
+    } peers[KIT_PEERS_MAX]; /* by the connection of a keyed route */
+    uint32_t key_checks;
 } net;
 
 bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
@@ -89,14 +95,14 @@ void frontend_await_drain(struct frontend *frontend, const struct frontend_route
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route) { return true; }
 bool frontend_is_background(const struct frontend *frontend, const struct frontend_route *route) { return false; }
 bool frontend_admit(struct frontend *frontend, const struct frontend_route *route) { return true; }
-const uint8_t *frontend_peer_key(const struct frontend *frontend, const struct frontend_route *route) { return NULL; }
-struct conn_group *frontend_group(const struct frontend *frontend, const struct frontend_route *route) { return NULL; }
-void *frontend_attachment(const struct frontend *frontend, const struct frontend_route *route) { return NULL; }
+const uint8_t *frontend_peer_key(const struct frontend *frontend, const struct frontend_route *route) { return route->keyed ? net.peers[route->conn].key : NULL; }
+struct conn_group *frontend_group(const struct frontend *frontend, const struct frontend_route *route) { return route->keyed ? net.peers[route->conn].group : NULL; }
+void *frontend_attachment(const struct frontend *frontend, const struct frontend_route *route) { return route->keyed ? net.peers[route->conn].attachment : NULL; }
 uint32_t frontend_probe(struct frontend *frontend, const struct frontend_route *route, uint64_t since_ms) { return 0; }
 void frontend_attach(struct frontend *frontend, const struct frontend_route *route, void *attachment) {}
 void frontend_limit_kernel_queue(struct frontend *frontend, const struct frontend_route *route) {}
 void frontend_publish(struct frontend *frontend, struct span topic, struct span body) {}
-void frontend_check_keys(struct frontend *frontend) {}
+void frontend_check_keys(struct frontend *frontend) { net.key_checks++; }
 void frontend_flush(struct frontend *frontend) {}
 /* clang-format on */
 
@@ -163,6 +169,8 @@ static inline int close_api(void **unused)
     value_cache_clear(&api->value_cache);
     reply_texts_close(&api->texts);
     bytes_close(&api->proposals);
+    usage_table_close(&api->limits.usage);
+    accepted_keys_close(&api->accepted_keys);
     bytes_free(api);
     api = NULL;
     return 0;
