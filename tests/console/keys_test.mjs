@@ -114,6 +114,14 @@ export async function a_conflict_keeps_both_edits({ world, tab }) {
   await tab.button(`Replace change ${theirs} with my edit`).click();
   await tab.button(`Replace change ${later} with my edit`).waitFor();
   assert.equal(await valueOf(world, "conflict/a"), "later");
+
+  // As after a restore, the key has another change with the same id.
+  const readsKey = url => url.searchParams.get("key") === "conflict/a" && url.searchParams.has("linearizable");
+  await tab.page.route(readsKey, route => route.fulfill({ json: { _id: later, _ts: 1 } }), { times: 1 });
+  await tab.main.getByText("Conflict: the key has changed").evaluate(title => title.textContent = "");
+  await tab.button(`Replace change ${later} with my edit`).click();
+  await tab.see(/Conflict: the key has changed|Saved as/);
+  assert.equal(await valueOf(world, "conflict/a"), "later");
   await tab.button(`Replace change ${later} with my edit`).click();
   await tab.see("Saved as change");
   assert.equal(await valueOf(world, "conflict/a"), "mine");

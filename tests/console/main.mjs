@@ -27,6 +27,7 @@ const QUICK = [
   "an_edit_keeps_the_metadata",
   "an_edit_under_a_policy_asks_first",
   "a_conflict_keeps_both_edits",
+  "creating_and_deleting_are_conditional",
   "every_view_shows_markup_as_text_and_is_accessible",
   "every_file_is_served_under_the_strict_policy",
 ];

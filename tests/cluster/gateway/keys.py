@@ -95,6 +95,11 @@ def test_gateway_watch_sends_the_state_and_resumes_with_the_difference(sandbox):
             check(again.sync(last) == state and not again.resets, "no reset: %r" % again.resets)
             check(again.changes == ["flags/2", "flags/3"], "only the difference: %r" % again.changes)
 
+    token, line = new_token("app", "--read-keys", "flags/")
+    guarded = Gateway(sandbox, [node], *token_flags(sandbox, line), name="guarded")
+    guesser = Watch(guarded, "prefix=flags/&cursor=" + again.cursor[:-64] + "1" * 64, token, state)
+    check(guesser.sync(last) == state and not guesser.resets, "a token learns that its guess of a hash is wrong")
+
     check("synced" in call(gateway, "GET", "/watch?cursor=17", status=400)["error"], "a malformed cursor")
     check("1024" in call(gateway, "GET", "/watch?prefix=" + "x" * 1025, status=400)["error"], "a long prefix")
     check("UTF-8" in call(gateway, "GET", "/watch?prefix=%ff", status=400)["error"], "a prefix that is not text")

@@ -180,6 +180,8 @@ TEST(the_oldest_changes_make_room)
         add(id, "a", 1 << 20);
     CHECK(ring.bytes <= RING_BYTES_MAX && ring.base > 10);
     CHECK(read_some(&consumer, 9) == RING_BEHIND);
+    consumer.position.id = ring.base - 1;
+    CHECK(read_some(&consumer, 9) == RING_BEHIND);
     consumer.position.id = ring.base;
     CHECK(read_some(&consumer, 64) == RING_READ && taken_count == 28 - ring.base);
 }
@@ -218,6 +220,59 @@ TEST(a_consumer_with_other_permissions_reads_from_the_cluster)
     consumer.permissions = 1;
     add(11, "a", 10);
     CHECK(read_some(&consumer, 9) == RING_BEHIND && taken_count == 0);
+}
+
+TEST(the_ring_keeps_its_order_if_it_grows_after_it_has_dropped_changes)
+{
+    struct ring_consumer consumer = consumer_at(11);
+    add(11, "a", RING_BYTES_MAX);
+    for (uint64_t id = 12; id <= 2011; id++)
+        add(id, "a", 1);
+    for (uint64_t id = 12; id <= 2011; id++)
+        CHECK(read_some(&consumer, 1) == RING_READ && taken[0] == id);
+}
+
+TEST(a_ring_that_begins_again_has_only_the_new_changes_and_permissions)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    const struct ring_position base = at(LOG_A, 10), later = at(LOG_A, 20);
+    add(11, "a", 1);
+    ring_begin(&ring, &base, 1);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND);
+    consumer.permissions = 1;
+    CHECK(read_some(&consumer, 9) == RING_AT_END && consumer.position.id == 10);
+    ring_begin(&ring, &later, 1);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND);
+}
+
+TEST(a_consumer_that_is_ahead_of_the_ring_gets_no_change_again)
+{
+    struct ring_consumer all[] = {consumer_at(13), consumer_at(13)};
+    const struct texts tag = {.at = {SPAN_TEXT("a")}, .count = 1};
+    all[1].filter.any = &tag;
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        ring_join(&ring, &all[i]);
+        CHECK(read_some(&all[i], 9) == RING_AT_END && ring_wait(&ring, &all[i], 100));
+    }
+    add(11, "b", 1);
+    ring_tick(&ring, 100);
+    for (uint64_t id = 12; id <= 14; id++)
+        add(id, "a", 1);
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        CHECK(read_some(&all[i], 9) == RING_READ && taken_count == 1 && taken[0] == 14);
+        ring_leave(&ring, &all[i]);
+    }
+}
+
+TEST(a_consumer_that_sleeps_behind_the_ring_is_not_moved_to_its_head)
+{
+    struct ring_consumer consumer = consumer_at(3);
+    const struct ring_position hidden = at(LOG_A, 20);
+    ring_join(&ring, &consumer);
+    CHECK(ring_sleep(&ring, &consumer, 100));
+    ring_advance(&ring, &hidden);
+    CHECK(consumer.position.id == 3);
+    ring_leave(&ring, &consumer);
 }
 
 TEST(ids_may_have_gaps)
@@ -343,6 +398,9 @@ TEST(a_confirmation_is_shared_while_it_is_recent_and_fits)
     CHECK(!ring_find_confirmed(&ring, &other, 13, 200, &found));
     CHECK(!ring_find_confirmed(&ring, &slow, 0, 200, &found));
     CHECK(!ring_find_confirmed(&ring, &other, 0, 100 + RING_CONFIRMED_MS, &found));
+    slow.position = at(LOG_B, 13);
+    ring_confirm(&ring, &slow, &(struct ring_confirmation){slow.position, 100, false});
+    CHECK(ring_find_confirmed(&ring, &other, 12, 200, &found) && found.position.id == 12);
     other.position = at(LOG_B, 13);
     CHECK(!ring_find_confirmed(&ring, &other, 0, 200, &found));
     struct ring_position base = at(LOG_B, 10);
