@@ -11,6 +11,7 @@
 #define ONE "aaaaaaaaaabbbbbbbbbbccccccccccdddddddddd"
 
 static uint64_t changed = 7;
+static const char *wished_role = "voter";
 
 static void pack_pair(struct bytes *out, const char *name, const char *value)
 {
@@ -25,7 +26,7 @@ static void pack_row(struct bytes *out, const char *peer, const char *key, const
     wire_pack_map(out, 10);
     wire_pack_counter(out, "changed", changed);
     pack_pair(out, "role", strcmp(state, "syncing") == 0 ? "learner" : "voter");
-    pack_pair(out, "wish", leaves ? "none" : "voter");
+    pack_pair(out, "wish", leaves ? "none" : wished_role);
     wire_pack_counter(out, "incarnation", strcmp(key, KEY) == 0 ? 5 : 9);
     pack_pair(out, "peer", peer);
     pack_pair(out, "key", key);
@@ -256,6 +257,27 @@ TEST(a_certified_name_is_replaced_at_any_address)
     pack_row(&rows, "tcp://10.0.0.4:7602", OLD, "n2", "voter", 60000);
     answer(&join, "", &rows, false);
     assert_string_equal(join.replaces, OLD);
+    join.is_member = true; /* the other one may be its successor */
+    answer(&join, "", &rows, false);
+    assert_string_equal(join.replaces, "");
+}
+
+TEST(the_successor_of_a_replica_is_a_replica)
+{
+    static const char *const states[] = {"replica", "removed"};
+    struct join join = with_members();
+    char request[JOIN_REQUEST_MAX];
+    for (size_t i = 0; i < COUNT_OF(states); i++) {
+        SCOPED(bytes) rows = {0};
+        wire_pack_array(&rows, 2);
+        pack_row(&rows, "tcp://10.0.0.1:7602", ONE, "n1", "voter", 0);
+        wished_role = "replica";
+        pack_row(&rows, "tcp://10.0.0.2:7602", OLD, "n2", states[i], 60000);
+        wished_role = "voter";
+        answer(&join, "", &rows, false);
+    }
+    join_request(&join, request);
+    assert_string_equal(request, "add peer=tcp://10.0.0.2:7602 key=" KEY " name=n2 role=replica");
 }
 
 /* Replies with a list in which another key has the name; returns the first letter of the request.

@@ -276,4 +276,17 @@ TEST(a_sealed_file_of_a_newer_version_is_no_damage)
     bytes_free(bench);
 }
 
+TEST(a_segment_that_continues_another_log_is_damage)
+{
+    struct bench *bench = bench_make();
+    append(bench, 3, 1, 50);
+    journal_newest(&bench->journal)->has_ended = true;
+    bench->kit.hash[0] ^= 1;
+    append(bench, 3, 1, 50);
+    CHECK(files(bench) == 2);
+    bench_reopen(bench);
+    CHECK(!bench->recovery.found.may_vote && bench->journal.last_index == 3);
+    bench_drop(bench);
+}
+
 TEST_MAIN()
