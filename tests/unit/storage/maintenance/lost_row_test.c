@@ -63,7 +63,7 @@ TEST(a_repair_accepts_no_entry_of_another_log)
 {
     struct node node;
     struct segment_repair repair = {0};
-    struct log_kit stranger = {.last = PART_ENTRIES - 1, .term = 2}, fork = stranger;
+    struct log_kit other = {.last = PART_ENTRIES - 1, .term = 2}, fork = other;
     const struct span nothing = {0};
     node_open(&node, 2);
     seal_all(&node);
@@ -73,7 +73,7 @@ TEST(a_repair_accepts_no_entry_of_another_log)
     memcpy(fork.hash, entry_hash_of(record_at(&node, PART_ENTRIES - 1)), HASH_SIZE);
 
     CHECK(give(&repair, &node, nothing, 1));
-    CHECK(give(&repair, &node, kit_noop(&stranger), 1));
+    CHECK(give(&repair, &node, kit_noop(&other), 1));
     for (size_t at = 0; at < ENTRY_HEADER_SIZE; at++) {
         SCOPED(bytes) corrupt = {0};
         bytes_append_span(&corrupt, record_at(&node, PART_ENTRIES));
@@ -86,7 +86,7 @@ TEST(a_repair_accepts_no_entry_of_another_log)
     CHECK(give(&repair, &node, nothing, 1 + SEGMENT_REPAIR_RETRY_MS));
     CHECK(!give(&repair, &node, record_at(&node, PART_ENTRIES), 1 + SEGMENT_REPAIR_RETRY_MS));
     CHECK(!handle->damaged);
-    kit_close(&stranger);
+    kit_close(&other);
     kit_close(&fork);
     segment_repair_close(&repair);
     node_close(&node);
