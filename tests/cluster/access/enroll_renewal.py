@@ -158,9 +158,13 @@ def test_a_key_that_only_the_other_authority_has_revoked_is_not_renewed(sandbox:
     site.run("authority", "new", "ca2", "--from", "ca")
     # This is what `authority revoke` leaves if the cluster's list is full. Otherwise, the cluster tells the signer.
     line = " client " + machine.name
-    write_file("ca2/issued", read_text("ca2/issued").replace("valid" + line, "revoked" + line))
-    site.serve("--also", "ca2")
-    check("was revoked" in site.reply(site.send(request_for("web1", machine.public_key))), "the key was renewed")
+    for path in "ca2/issued", "ca/issued":
+        before = read_text(path)
+        write_file(path, before.replace("valid" + line, "revoked" + line))
+        signer = site.serve("--also", "ca2")
+        check("was revoked" in site.reply(site.send(request_for("web1", machine.public_key))), "renewed: " + path)
+        stop(signer)
+        write_file(path, before)
 
 
 def test_a_machine_leaves_the_shared_certificate_without_a_reload(sandbox: Sandbox) -> None:

@@ -67,6 +67,21 @@ def test_gateway_goes_on_after_a_restore(sandbox):
     wait_for("the status page", lambda: ids_of(gateway.json("GET", "/status", None, admin)) == [written, kept])
 
 
+def test_a_stream_that_crosses_a_restore_gets_cursors_of_the_new_history(sandbox):
+    node = sandbox.cluster(1).nodes[0]
+    gateway = Gateway(sandbox, [node])
+    stream, directory = Stream([gateway], "/changes"), os.path.join(sandbox.dir, "backup")
+    stream.wait_event("live")
+    kept = write(node, OWN)
+    wait_for("the first change", lambda: stream.ids)
+    code, words = backup(node, directory)
+    check(code == 0, words)
+    restore_in_place(sandbox, node, directory)
+    written = write(node, OWN)
+    wait_for("the change after the restore", lambda: stream.ids == [kept, written])
+    check(stream.last == gateway.json("GET", "/changes")["next"], stream.last)
+
+
 def test_gateway_notices_a_restore_while_it_reads_from_a_cursor_without_a_hash(sandbox):
     cluster = sandbox.cluster(1)
     old, directory = cluster.nodes[0], os.path.join(sandbox.dir, "backup")
