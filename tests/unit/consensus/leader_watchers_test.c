@@ -5,12 +5,12 @@
 #include "tests/kit/test.h"
 
 static struct message_leader_is last;
-static uint32_t told; /* one bit for each neighbour */
+static uint32_t notified; /* one bit for each neighbour */
 
 void link_notify(struct link *link, uint32_t neighbour, const struct message *message)
 {
     last = message->leader_is;
-    told |= 1u << neighbour;
+    notified |= 1u << neighbour;
 }
 
 static const struct raft_status follower = {.role = ROLE_FOLLOWER,
@@ -33,7 +33,7 @@ static struct leader_watchers two_watchers(void)
     struct leader_watchers watchers = {.sent = follower};
     leader_watchers_add(&watchers, NULL, 0, &follower);
     leader_watchers_add(&watchers, NULL, 2, &follower);
-    told = 0;
+    notified = 0;
     return watchers;
 }
 
@@ -62,7 +62,7 @@ TEST(what_reads_and_writes_depend_on_is_sent_at_once_and_only_once)
     changed[9].disk = 1;
     for (size_t i = 0; i < COUNT_OF(changed); i++) {
         struct leader_watchers watchers = two_watchers();
-        CHECK(leader_watchers_update(&watchers, NULL, &changed[i]) && told == 5);
+        CHECK(leader_watchers_update(&watchers, NULL, &changed[i]) && notified == 5);
         CHECK(!leader_watchers_update(&watchers, NULL, &changed[i]));
         CHECK(leader_watchers_update(&watchers, NULL, &follower));
     }
@@ -72,12 +72,12 @@ TEST(commits_are_sent_at_the_next_tick_and_signs_of_life_at_every_second_one)
 {
     struct leader_watchers watchers = two_watchers();
     struct raft_status status = follower;
-    for (uint32_t tick = 1; tick <= 6; tick++, told = 0) {
+    for (uint32_t tick = 1; tick <= 6; tick++, notified = 0) {
         status.commit_index += tick == 5;
         status.leader_commit += tick == 6 ? 2 : 0;
         CHECK(!leader_watchers_update(&watchers, NULL, &status));
         leader_watchers_tick(&watchers, NULL, &status);
-        CHECK_NUMBER(told, tick == 1 || tick == 3 ? 0 : 5);
+        CHECK_NUMBER(notified, tick == 1 || tick == 3 ? 0 : 5);
     }
 }
 
