@@ -73,7 +73,7 @@ static enum put_outcome settle(struct ca *ca, struct noted_put *put,
         return arrive(put, result.cursor);
     const char *name = ca_last_error(ca)->name;
     bool is_settled = strcmp(name, "E_ABORTED") == 0 || strcmp(name, "E_REJECTED") == 0;
-    if (code != CA_OPEN)
+    if (code != CA_OPEN && code != CA_NOMEM)
         return is_settled && strcmp(error->name, "E_REJECTED") == 0 ? PUT_REJECTED : PUT_REFUSED;
     if (strcmp(name, "E_OUTCOME_EXPIRED") != 0)
         return PUT_OPEN;
