@@ -136,6 +136,20 @@ def test_edits_of_the_rows_are_reported_until_the_next_change(sandbox):
     check(query(target.path, "SELECT * FROM mine") == [], "the table of the application is changed")
 
 
+def test_a_repair_downloads_the_keys_once(sandbox):
+    _, node, model = node_and_model(sandbox)
+    put_files(model, node, {"a": b"1", "b": b"2"})
+    target = Target(sandbox, node, "flags.db", sqlite=True)
+    target.once()
+    query(target.path, "UPDATE changes SET data = 'edit'")
+    target.start().wait_files(files_at(model))
+    query(target.path, "CREATE TABLE written (key)")
+    query(target.path, "CREATE TRIGGER note AFTER INSERT ON changes BEGIN INSERT INTO written VALUES (new.key); END")
+    put_files(model, node, {"c": b"3"})
+    target.wait_files(files_at(model))
+    check(query(target.path, "SELECT key FROM written") == [("app/c",)], "a change after the repair fetches all keys")
+
+
 def test_an_edited_copy_that_replaces_the_file_is_repaired(sandbox):
     _, node, model = node_and_model(sandbox)
     put_files(model, node, {"a": b"1", "b": b"2"})

@@ -76,6 +76,18 @@ TEST(a_new_server_learns_then_votes)
     CHECK(take(&next, again, 10) == ERR_NONE && members_same(&members, &next)); /* idempotent */
 }
 
+/* The member has the role that is asked for, but the joint configuration is taking it away. */
+TEST(no_change_is_done_while_the_configuration_is_joint)
+{
+    struct members members = voters(3), joint;
+    struct member_op keep = op_of("promote node=2");
+    CHECK(confchange_is_done(&members, &keep));
+    CHECK(take(&members, op_of("remove node=2"), 7) == ERR_NONE);
+    CHECK(confchange_enter_joint(&members, 0, &joint));
+    CHECK(take(&joint, keep, 9) == ERR_NONE);
+    CHECK(confchange_has_target(&joint, &keep) && !confchange_is_done(&joint, &keep));
+}
+
 TEST(what_was_wished_together_changes_together)
 {
     struct members members = voters(3), joint;
