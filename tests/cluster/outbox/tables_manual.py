@@ -57,10 +57,11 @@ def test_the_readme_publishes_a_table(sandbox):
         place = place_of(sandbox, shop, nodes)
         shop.sql("DROP SCHEMA changeagent CASCADE")
         shop.own(PRICE % 3 + "UPDATE price SET tenant = 'acme' WHERE id = 2")
-        for line in (SIGNING + commands).splitlines():
+        *lines, query = (SIGNING + commands).splitlines()
+        for line in lines:
             if line.endswith("&"):
                 sandbox.run(["sh", "-c", "exec " + line[:-1]], **place)
             else:
                 execute("sh", "-ec", line, code=0, **place)
-        query = "sqlite3", "-readonly", "acme.db", "SELECT key FROM changes"
-        wait_for("the row of acme", lambda: execute(*query, **place).stdout == "shop/acme/price/2\n", every=0.1)
+        row = shop.sql("SELECT id, eur FROM price WHERE tenant = 'acme'")
+        wait_for("the row of acme", lambda: execute("sh", "-c", query, **place).stdout.split() == row.split(), every=0.1)
