@@ -118,7 +118,7 @@ BEGIN
     -- others are those of new columns.
     IF p.numbered_in = identity
             OR array_remove(names, NULL) = ARRAY(SELECT name FROM unnest(known) AS name WHERE name = ANY (names))
-            OR (array_remove(names, NULL))[:cardinality(known)] = known THEN
+            OR (array_remove(names, NULL))[1:cardinality(known)] = known THEN
         wanted.numbered_in := identity;
     END IF;
     -- After a restore, the numbers are noted first, which needs no proof.

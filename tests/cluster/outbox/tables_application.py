@@ -164,6 +164,12 @@ def test_a_standby_accepts_writes_if_it_is_promoted_soon_after_the_schema_was_in
         check(shop.own("INSERT INTO price DEFAULT VALUES; SELECT lastval()", "later") == "1", "lastval() is wrong")
 
 
+def test_the_schema_has_nothing_that_alembic_takes_for_a_parameter(sandbox):
+    """op.execute passes its text to SQLAlchemy, which looks for :name even in the body of a function."""
+    found = re.findall(r"(?<![:\w\\]):\w+(?!:)", schema_of(RELAY))
+    check(found == [], "the schema contains %s" % found)
+
+
 @pytest.mark.parametrize("flags", [["--single-transaction"], []], ids=["transaction", "autocommit"])
 def test_a_migration_can_contain_the_schema_without_its_begin_and_commit(sandbox, flags):
     functions = ("SELECT proname, prosecdef, proconfig, proacl FROM pg_proc "
