@@ -16,6 +16,7 @@ struct query_count {
     uint64_t end;                   /* last id of the range */
     uint64_t sample_size;           /* changes read of one segment, at most; a power of two */
     uint64_t rows_read, bytes_read; /* of the changes whose size was read */
+    bool is_among_large_puts;
 };
 
 /* The matches in one segment. */
@@ -80,20 +81,22 @@ static uint64_t scatter(uint64_t number)
     return (number ^ number >> 27) * 0x94d049bb133111ebu >> 16;
 }
 
-/* Reads the size of one match. If that has read a large put, the next matches cost little and are
- * read too, so that a request reaches its bound of rows after fewer such puts. Returns the mean. */
+/* Reads the size of one match. Among large puts its neighbours cost little, so this returns the
+ * mean of its group, and a request reaches its bound of rows after fewer such puts. The previous
+ * sample decides that, because a choice by the size of this one would bias the estimate. */
 static enum err read_mean_size(struct query_count *count, const struct matches *matches,
                                uint64_t slot, uint64_t *mean)
 {
     enum { LARGE_PUT_BYTES = 32 << 10, NEIGHBOURS = 8 };
-    uint64_t size, taken = 1;
-    TRY(read_size(count, match_at(matches, slot), &size));
-    bool is_large = count->reader.record.body.size >= max_u64(LARGE_PUT_BYTES, NEIGHBOURS * size);
-    for (*mean = size; is_large && taken < NEIGHBOURS && slot + taken < matches->count; taken++) {
-        TRY(read_size(count, match_at(matches, slot + taken), &size));
-        *mean += size;
+    uint64_t group = count->is_among_large_puts ? NEIGHBOURS : 1, sum = 0, size;
+    uint64_t begin = slot - slot % group, end = min_u64(begin + group, matches->count);
+    for (slot = begin; slot < end; slot++) {
+        TRY(read_size(count, match_at(matches, slot), &size));
+        sum += size;
     }
-    *mean /= taken;
+    *mean = sum / (end - begin);
+    count->is_among_large_puts =
+        count->reader.record.body.size >= max_u64(LARGE_PUT_BYTES, NEIGHBOURS * *mean);
     return ERR_NONE;
 }
 

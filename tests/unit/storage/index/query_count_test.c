@@ -194,6 +194,27 @@ TEST(a_sample_does_not_read_a_large_put_for_each_change)
     node_close(&node);
 }
 
+TEST(a_large_change_among_small_ones_counts_once)
+{
+    enum { PUTS = 256, A_PUT = 16, LARGE = 33000 };
+    static const char data[LARGE];
+    SCOPED(bytes) body = {0};
+    struct node node;
+    node_open(&node, 1);
+    change_body_begin(&body, A_PUT);
+    for (uint32_t i = 0; i < A_PUT; i++) {
+        struct change change = {.data = SPAN(data, i == A_PUT / 2 ? LARGE : 10)};
+        change.tags.at[change.tags.count++] = SPAN_TEXT("mixed");
+        change_body_add(&body, &change);
+    }
+    for (uint32_t i = 0; i < PUTS; i++)
+        take(&node, kit_raw(&node.kit, node.kit.last + 1, 1, bytes_span(&body)), 0);
+    uint64_t bytes = weigh(&node, (struct message_weigh){.tags = texts_of("mixed")}).bytes;
+    CHECK(bytes > PUTS * LARGE / 10 * 7);
+    CHECK(bytes < PUTS * LARGE / 10 * 14);
+    node_close(&node);
+}
+
 /* Few of them are large: what one ask reads has a bound of bytes as well. */
 TEST(large_changes_end_an_ask_early)
 {
