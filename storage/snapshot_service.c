@@ -3,7 +3,6 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
-#include "storage/file/disk_space.h"
 #include "storage/file/generation.h"
 #include "storage/snapshot/snapshot_stage.h"
 
@@ -130,12 +129,10 @@ static bool is_incoming_obsolete(const struct snapshot_service *service, uint64_
 static enum err release_space(struct snapshot_service *service, uint64_t now_ms)
 {
     enum { PAUSE_MS = 1000 };
-    struct snapshot *snapshot = &service->snapshot;
     if (now_ms < service->release_due_ms)
         return ERR_NONE;
     service->release_due_ms = now_ms + PAUSE_MS;
-    snapshot->is_disk_low = snapshot->phase == SNAPSHOT_READY &&
-                            !disk_space_is_free(snapshot->data_dir, snapshot->spare_bytes);
+    snapshot_check_disk(&service->snapshot);
     if (!is_incoming_obsolete(service, now_ms))
         return ERR_NONE;
     return snapshot_receive_drop(&service->incoming);

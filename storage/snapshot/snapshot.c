@@ -309,6 +309,15 @@ void snapshot_close(struct snapshot *snapshot)
     *snapshot = (struct snapshot){0};
 }
 
+void snapshot_check_disk(struct snapshot *snapshot)
+{
+    snapshot->is_disk_low = snapshot->phase == SNAPSHOT_READY &&
+                            !disk_space_is_free(snapshot->data_dir, snapshot->spare_bytes);
+    if (snapshot->phase == SNAPSHOT_READY &&
+        !disk_space_is_free(snapshot->data_dir, snapshot->spare_bytes + SEGMENT_BYTES_MAX))
+        snapshot->read_end = snapshot->ready.size; /* no later slice counts as progress */
+}
+
 /* Its hard links keep the space of trimmed segments, which a low disk needs back. */
 static bool is_unused(const struct snapshot *snapshot, uint64_t now_ms)
 {

@@ -37,7 +37,7 @@ struct snapshot {
     const char *data_dir; /* lent */
     uint64_t spare_bytes; /* must stay free on the disk */
     uint64_t state_bytes; /* the size of state.db when the last snapshot began */
-    bool is_disk_low;     /* the owner keeps this up to date */
+    bool is_disk_low;     /* at the last snapshot_check_disk */
     enum snapshot_phase phase;
     uint64_t begun_ms, used_ms, not_before_ms;
     uint64_t read_end, advanced_ms; /* how far the first reader has come, and when */
@@ -59,6 +59,10 @@ struct snapshot {
 MUST_USE enum err snapshot_open(struct snapshot *snapshot, const char *data_dir,
                                 uint64_t spare_bytes);
 void snapshot_close(struct snapshot *snapshot);
+
+/* Call this regularly. Once the disk has been nearly low, the readers of the present snapshot do
+ * not keep the log (snapshot_end_index), so that a trim frees space before writes are rejected. */
+void snapshot_check_disk(struct snapshot *snapshot);
 
 /* True: snapshot_step has something to do now. */
 bool snapshot_due(const struct snapshot *snapshot, uint64_t now_ms);

@@ -92,6 +92,26 @@ TEST(a_snapshot_that_took_long_is_used_and_keeps_the_log_while_its_reader_advanc
     sender_close(&sender);
 }
 
+TEST(a_reader_does_not_keep_the_log_once_the_disk_has_been_low)
+{
+    struct sender sender;
+    struct snapshot *snapshot = &sender.snapshot;
+    struct snapshot_dir *ready;
+    sender_open(&sender);
+    CHECK(make(&sender, &ready) == ERR_NONE);
+    const uint64_t end = sender.late.written, later = end + 1, now = 1 + SNAPSHOT_READ_MS;
+    snapshot_check_disk(snapshot);
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now), end);
+    snapshot->spare_bytes = UINT64_MAX / 2;
+    snapshot_check_disk(snapshot);
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now), later);
+    snapshot->spare_bytes = 0;
+    snapshot_check_disk(snapshot);
+    snapshot_was_read(snapshot, 100, now);
+    CHECK_NUMBER(snapshot_end_index(snapshot, later, now), later);
+    sender_close(&sender);
+}
+
 TEST(a_damaged_state_does_not_leave_its_node)
 {
     const char *spoils[] = {"UPDATE keys SET id = id + 1 WHERE id = 120",
