@@ -64,4 +64,4 @@ def test_the_readme_publishes_a_table(sandbox):
             else:
                 execute("sh", "-ec", line, code=0, **place)
         row = shop.sql("SELECT id, eur FROM price WHERE tenant = 'acme'")
-        wait_for("the row of acme", lambda: execute("sh", "-c", query, **place).stdout.split() == row.split(), every=0.1)
+        wait_for("the row of acme", lambda: execute("sh", "-c", query, **place).stdout == row + "\n", every=0.1)

@@ -7,7 +7,7 @@
 
 enum { COUNT = 300 };
 
-static char names[COUNT][16];
+static char names[COUNT][24];
 static struct ca_consumer_info consumers[COUNT];
 static struct doctor_findings findings;
 

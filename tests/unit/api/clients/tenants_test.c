@@ -148,7 +148,7 @@ TEST(each_way_to_change_nothing_counts_as_a_failed_write)
     for (size_t i = 0; i < COUNT_OF(errors); i++) {
         begin();
         const struct frontend_route a = connect_with("a", LIMIT_FAILED_WRITES_S, 1);
-        for (uint8_t number = 1; number <= USAGE_BURST_MS / 1000; number++) {
+        for (uint8_t number = 1; number <= (uint8_t)(USAGE_BURST_MS / 1000); number++) {
             put(&a, number);
             CHECK(got(""));
             apply(&a, number, errors[i]);
