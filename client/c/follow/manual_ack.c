@@ -35,6 +35,7 @@ struct ca_token manual_ack_token(const struct manual_ack *acks)
 void manual_ack_take(struct manual_ack *acks, struct ca_token token)
 {
     int64_t id = (int64_t)token.id;
+    acks->batches++;
     if (token.resets == acks->resets && id > acks->acked && id <= acks->delivered)
         acks->acked = id;
 }

@@ -15,6 +15,7 @@ struct manual_ack {
     int64_t delivered, acked;
     int64_t state_last; /* the last row of the state */
     int64_t state_end;  /* the position that acknowledging `state_last` reaches */
+    uint64_t batches;   /* the acknowledgments since the end of the last page */
 };
 
 void manual_ack_begin(struct manual_ack *acks);

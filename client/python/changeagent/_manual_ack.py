@@ -31,6 +31,7 @@ class ManualAck:
         self._resets = int.from_bytes(os.urandom(6), "big")
         self._delivered = self._acked = -1
         self._state_last = self._state_end = -1  # the last row of the state, and the position that it reaches
+        self.batches = 0  # the acknowledgments since the end of the last page
 
     def on_reset(self, id: int) -> Reset:
         """Returns the event that is delivered, with its token."""
@@ -57,6 +58,7 @@ class ManualAck:
     def take(self, token: Optional[Token], position: int) -> None:
         """Without a token, acknowledges all up to `position`. Ignores a token from before a reset, or of another
         follower."""
+        self.batches += 1
         if token is None or token.resets == self._resets:
             self._acked = max(self._acked, min(position if token is None else token.id, self._delivered))
 

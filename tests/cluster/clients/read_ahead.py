@@ -106,3 +106,22 @@ def test_the_window_shrinks_when_the_program_becomes_too_slow_for_a_push(sandbox
             break
     credits = [fields.get("credit", 0) for _, fields in front.faults.sent("list")]
     check(max(credits[requests:], default=0) < 2 << 20, "the credits are %r" % credits)
+
+
+@pytest.mark.parametrize("language", ["c", "python"])
+def test_the_pages_grow_for_a_program_that_works_in_batches(sandbox, language):
+    """A batch ends where nothing more has arrived, so small pages would multiply the program's commits."""
+    node = wait_level(one_node(sandbox))
+    for _ in range(10):
+        write(node, *({"data": os.urandom(1000)} for _ in range(300)))
+    front = front_of(node)
+    driver = open_driver(sandbox, language, [node], {"endpoints": [front.api]})
+    driver.call("follow", consumer="reader", manual_ack=True)
+    for _ in range(50):
+        driver.call("skip", count=50)
+        time.sleep(0.1)  # the commit
+        driver.call("ack")
+        credits = [fields["bytes"] for _, fields in front.faults.sent("credit") if fields.get("bytes")]
+        if any(later - earlier > 350000 for earlier, later in zip([0, *credits], credits)):
+            return
+    check(False, "the credits are %r" % credits)
