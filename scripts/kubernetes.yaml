@@ -15,7 +15,7 @@ metadata:
     app.kubernetes.io/component: server
     app.kubernetes.io/instance: changeagent
     app.kubernetes.io/name: changeagent
-    helm.sh/chart: changeagent-1.4.0
+    helm.sh/chart: changeagent-1.5.0
 spec:
   maxUnavailable: 1
   selector:
@@ -32,7 +32,7 @@ metadata:
     app.kubernetes.io/component: server
     app.kubernetes.io/instance: changeagent
     app.kubernetes.io/name: changeagent
-    helm.sh/chart: changeagent-1.4.0
+    helm.sh/chart: changeagent-1.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # the servers must find each other before any of them is ready
@@ -53,9 +53,9 @@ metadata:
     app.kubernetes.io/component: server
     app.kubernetes.io/instance: changeagent
     app.kubernetes.io/name: changeagent
-    helm.sh/chart: changeagent-1.4.0
+    helm.sh/chart: changeagent-1.5.0
   annotations:
-    changeagent/pod-checksum: "54fd2b37b4e5c6f1078e9ffa3c6814d967b457e25396a28a0177e8f0ee5d5ade"
+    changeagent/pod-checksum: "f6994e796d4efd576924736d72c60dcc4e28f24cf6fc4a6cbfe1c8775e7fa2b7"
 spec:
   serviceName: changeagent
   replicas: 3
@@ -104,7 +104,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: changeagent
-          image: changeagent:1.4.0
+          image: changeagent:1.5.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -163,4 +163,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: e4ed7004798785d8
+# checksum: 96e293f2ee694203

@@ -25,7 +25,7 @@ spec:
       initContainers:
         # Fetches the files, so that the application never starts without them.
         - name: first-sync
-          image: changeagent:1.4.0
+          image: changeagent:1.5.0
           command: [changeagent, sync, site/, /srv/site, --once]
           env: &environment
             - {name: CHANGEAGENT_ENDPOINTS, value: "srv://changeagent"}
@@ -47,7 +47,7 @@ spec:
         # A pod that stops leaves the list of machines immediately. One that is cut off stays until --expire, which must
         # be more than twice the six minutes that the alert ChangeagentMachinesSilent needs.
         - name: sync
-          image: changeagent:1.4.0
+          image: changeagent:1.5.0
           command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=15m,
                     "--health=http://127.0.0.1:8080/index.html"]
           env: *environment
