@@ -176,7 +176,7 @@ static inline int close_api(void **unused)
     return 0;
 }
 
-/* Begins anew, with a voter that has a leader and has applied KIT_ID changes. */
+/* Starts again, with a voter that has a leader and has applied KIT_ID changes. */
 static inline void open_api(void)
 {
     close_api(NULL);

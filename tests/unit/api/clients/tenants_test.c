@@ -279,7 +279,7 @@ TEST(queries_and_replies_are_charged_whatever_time_limit_the_tenant_asks_for)
 
 /* ---- the end of a certificate ---------------------------------------------------------------- */
 
-/* Delivers the table of revocations as storage does: with a feed, or when the feed begins anew. */
+/* Delivers the table of revocations as storage does: with a feed, or when the feed restarts. */
 static void load_revocations(const struct revocations *table, bool is_anew)
 {
     uint8_t settings[SETTINGS_COUNT * 8];
