@@ -7,6 +7,8 @@ void motion_note_round_trip(struct motion *motion, uint64_t round_trip_ms)
     uint32_t bounded_ms = (uint32_t)min_u64(round_trip_ms, MOTION_ROUND_TRIP_MAX_MS);
     motion->round_trips_ms[1] = motion->has_round_trip ? motion->round_trips_ms[0] : bounded_ms;
     motion->round_trips_ms[0] = bounded_ms;
+    if (!motion->has_round_trip || bounded_ms < motion->least_round_trip_ms)
+        motion->least_round_trip_ms = bounded_ms;
     motion->has_round_trip = true;
 }
 
@@ -25,6 +27,12 @@ uint32_t motion_round_trip_ms(const struct motion *motion)
 uint32_t motion_allowance_ms(const struct motion *motion)
 {
     return MOTION_ROUND_TRIPS * motion_round_trip_ms(motion);
+}
+
+uint32_t motion_path_round_trip_ms(const struct motion *motion)
+{
+    uint64_t most_ms = max_u64(motion->least_round_trip_ms, MOTION_QUEUED_MAX_MS);
+    return (uint32_t)min_u64(motion_round_trip_ms(motion), most_ms);
 }
 
 void motion_note_written(struct motion *motion, uint64_t size, uint64_t now_ms)

@@ -11,13 +11,15 @@ enum {
     /* The number of round trips added to the silence timeout: enough for a reply and for the
      * retransmission of a lost segment. */
     MOTION_ROUND_TRIPS = 3,
-    MOTION_BYTES_PER_MS = 16, /* the slowest link that is expected behind a proxy */
+    MOTION_QUEUED_MAX_MS = 250, /* see motion_path_round_trip_ms */
+    MOTION_BYTES_PER_MS = 16,   /* the slowest link that is expected behind a proxy */
     /* The time needed to transfer the largest reply at MOTION_BYTES_PER_MS, rounded up. */
     MOTION_BUFFERED_MAX_MS = 400000,
 };
 
 struct motion {
     uint32_t round_trips_ms[2]; /* the last two measurements, newest first */
+    uint32_t least_round_trip_ms;
     bool has_round_trip;
     uint32_t kernel_round_trip_ms;
     uint64_t written;     /* total bytes written to the socket */
@@ -35,6 +37,11 @@ void motion_note_kernel_round_trip(struct motion *motion, const struct tcp_sampl
  * raise them. */
 uint32_t motion_round_trip_ms(const struct motion *motion);
 uint32_t motion_allowance_ms(const struct motion *motion);
+
+/* Returns the round trip from which to size a window. A full window lengthens the round trip, and
+ * would thereby grow without end. So a round trip above the least of the connection counts only up
+ * to MOTION_QUEUED_MAX_MS, which still allows for a path that has become longer. */
+uint32_t motion_path_round_trip_ms(const struct motion *motion);
 
 void motion_note_written(struct motion *motion, uint64_t size, uint64_t now_ms);
 

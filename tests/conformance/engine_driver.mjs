@@ -50,6 +50,12 @@ const calls = {
   begin_pages: (position) => queue.begin(position),
   add_page: (page) => queue.add(page) === "added",
   take_page: (position) => queue.take(position)?.scanned_to,
+  path_round_trip(hellosMs) {
+    const { link } = engine.nodes[0];
+    link.reset();
+    for (const tookMs of hellosMs) link.helloAnswered(tookMs);
+    return link.pathRoundTripMs;
+  },
   window_after(size, roundTripMs) {
     queue.roundTripMs = roundTripMs;
     for (let nowMs = 1, encoded = Buffer.alloc(size); nowMs <= 1000; nowMs++) queue.adjust({ encoded }, nowMs);

@@ -110,6 +110,13 @@ class PythonDriver:
     def take_page(self, position: int) -> Any:
         return (self.queue.take(position) or {}).get("scanned_to")
 
+    def path_round_trip(self, hellos_ms: list[int]) -> int:
+        link = self.engine.nodes[0].link
+        link.reset()
+        for took_ms in hellos_ms:
+            link.hello_answered(took_ms)
+        return link.path_round_trip_ms()
+
     def window_after(self, size: int, round_trip_ms: int) -> int:
         self.queue.round_trip_ms, page = round_trip_ms, {"encoded": bytes(size)}
         for now_ms in range(1, 1001):
@@ -595,6 +602,12 @@ def test_the_window_is_what_the_program_reads_in_three_round_trips(driver: Drive
                                         (99 * KIB, 200, 32 * MIB), (0, 0, 60 * KIB)):
         Play(driver)
         assert driver("window_after", size, round_trip_ms) == window, (size, round_trip_ms)
+
+
+def test_a_queue_lengthens_the_round_trip_of_the_path_only_a_little(driver: Driver) -> None:
+    Play(driver)
+    for hellos_ms, path_ms in (([3000, 50, 200], 200), ([50, 1100], 250), ([700, 2100], 700)):
+        assert driver("path_round_trip", hellos_ms) == path_ms, hellos_ms
 
 
 # ---- acknowledgements, as in manual_ack_test.c ----

@@ -21,11 +21,15 @@ const REPLY_BYTES_MAX = 8 << 20;
 /** Nodes split a reply above this size into parts. Only older nodes send it in one piece. */
 export const PART_BYTES = 16 << 10;
 export const PAGE_BYTES_MIN = 32 << 10, PAGE_BYTES_MAX = 1 << 20;
+/** See Link.pathRoundTripMs. */
+const QUEUED_MAX_MS = 250;
 /** A follower that is at least DISTANT_MS away multiplies its pages, up to the limits of the protocol. */
 const DISTANT_MS = 10, PAGE_ROWS = 1000, LIST_ROWS_MAX = 10000, LIST_BYTES_MAX = 4 << 20;
 
 export class Link {
   roundTripMs = 0;
+  /** The least round trip of this connection. */
+  #leastMs = Infinity;
   /** When any transfer last made progress, and when a slow transfer last did. */
   movedMs = -Infinity;
   #slowMs = -Infinity;
@@ -51,6 +55,7 @@ export class Link {
    * takes the same path. */
   reset(): void {
     this.movedMs = -Infinity;
+    this.#leastMs = Infinity;
     this.#hellos = 0;
     this.#parts = [];
     this.isDoubted = this.isAbandoned = false;
@@ -61,6 +66,12 @@ export class Link {
   /** The time to add to a timeout for a distant node: enough to retransmit a lost packet. */
   get slackMs(): number {
     return this.roundTripMs >= NEAR_MS ? 4 * this.roundTripMs : 0;
+  }
+
+  /** The round trip from which to size a window. A full window lengthens the round trip, and would thereby grow without
+   * end. So a round trip above the least counts only up to QUEUED_MAX_MS. */
+  get pathRoundTripMs(): number {
+    return Math.min(this.roundTripMs, Math.max(this.#leastMs, QUEUED_MAX_MS));
   }
 
   get awaitsHello(): boolean {
@@ -79,12 +90,14 @@ export class Link {
     if (tookMs >= 0 && tookMs <= ROUND_TRIP_MAX_MS) {
       this.isDoubted = tookMs >= 2 * this.roundTripMs + NEAR_MS;
       this.roundTripMs = tookMs;
+      this.#leastMs = Math.min(this.#leastMs, tookMs);
     }
     this.#hellos = 0;
   }
 
   /** Records the duration of a successful request. `blockMs` is how long the request allowed the node to wait. */
   replied(tookMs: number, blockMs: number, nowMs: number): void {
+    this.#leastMs = Math.min(this.#leastMs, tookMs);
     if (tookMs < this.roundTripMs) this.roundTripMs = tookMs;
     else if (tookMs >= SLOW_MS + this.roundTripMs + blockMs) this.movedMs = nowMs;
   }

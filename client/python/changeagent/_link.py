@@ -14,6 +14,7 @@ LONG_AGO = -1 << 60
 HELLO_MS, HELLO_MAX_MS = 500, 3000
 # Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored.
 NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000
+QUEUED_MAX_MS = 250                     # see Link.path_round_trip_ms()
 SLOW_MS = 500                           # a transfer that takes longer than this can delay other requests
 STALL_MS = 5000                         # a slow transfer may pause this long while TCP recovers from a loss
 REMEMBER_MS = 600000                    # a link counts as slow for this long after a slow transfer
@@ -26,10 +27,11 @@ DISTANT_MS, PAGE_ROWS, LIST_ROWS_MAX, LIST_BYTES_MAX = 10, 1000, 10000, 4 << 20
 
 class Link:
     __slots__ = ("round_trip_ms", "moved_ms", "asked_ms", "is_doubted", "began_ms", "_slow_ms", "_hellos", "_parts",
-                 "_number", "_size", "_received", "heard_ms", "answered_ms", "is_abandoned")
+                 "_number", "_size", "_received", "heard_ms", "answered_ms", "is_abandoned", "_least_ms")
 
     def __init__(self) -> None:
         self.round_trip_ms = 0
+        self._least_ms = ROUND_TRIP_MAX_MS        # the least round trip of this connection
         # When any transfer last made progress, and when a slow transfer last did.
         self.moved_ms = self._slow_ms = LONG_AGO
         self.heard_ms = LONG_AGO                  # when the node was last known to be alive
@@ -47,13 +49,18 @@ class Link:
         """Resets the state after the connection is lost. The round-trip time is kept, because the next connection
         probably takes the same path."""
         self.moved_ms, self._hellos, self._parts, self.is_doubted = LONG_AGO, 0, [], False
-        self.is_abandoned = False
+        self.is_abandoned, self._least_ms = False, ROUND_TRIP_MAX_MS
 
     # ---- the round trip ----
 
     def slack_ms(self) -> int:
         """The time to add to a timeout for a distant node: enough to retransmit a lost packet."""
         return 4 * self.round_trip_ms if self.round_trip_ms >= NEAR_MS else 0
+
+    def path_round_trip_ms(self) -> int:
+        """The round trip from which to size a window. A full window lengthens the round trip, and would thereby grow
+        without end. So a round trip above the least counts only up to QUEUED_MAX_MS."""
+        return min(self.round_trip_ms, max(self._least_ms, QUEUED_MAX_MS))
 
     def awaits_hello(self) -> bool:
         return self._hellos > 0
@@ -69,6 +76,7 @@ class Link:
         """Records the reply to a hello. `took_ms` is the round-trip time, or negative if that is unknown."""
         if 0 <= took_ms <= ROUND_TRIP_MAX_MS:
             self.round_trip_ms, self.is_doubted = took_ms, took_ms >= 2 * self.round_trip_ms + NEAR_MS
+            self._least_ms = min(self._least_ms, took_ms)
         self._hellos = 0
 
     def answered(self, sent_ms: int, now_ms: int) -> None:
@@ -79,6 +87,7 @@ class Link:
 
     def replied(self, took_ms: int, block_ms: int, now_ms: int) -> None:
         """Records the duration of a successful request. `block_ms` is how long the request allowed the node to wait."""
+        self._least_ms = min(self._least_ms, took_ms)
         if took_ms < self.round_trip_ms:
             self.round_trip_ms = took_ms
         elif took_ms >= SLOW_MS + self.round_trip_ms + block_ms:

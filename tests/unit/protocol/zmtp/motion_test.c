@@ -1,5 +1,6 @@
 #include "protocol/zmtp/motion.h"
 
+#include "common/bytes.h"
 #include "tests/kit/test.h"
 
 TEST(one_slow_reply_does_not_raise_the_allowance)
@@ -17,6 +18,22 @@ TEST(the_first_round_trip_counts_and_is_bounded)
     struct motion motion = {0};
     motion_note_round_trip(&motion, 60000);
     CHECK(motion_allowance_ms(&motion) == MOTION_ROUND_TRIP_MAX_MS * MOTION_ROUND_TRIPS);
+}
+
+TEST(a_queue_lengthens_the_round_trip_of_the_path_only_a_little)
+{
+    static const struct {
+        uint32_t least_ms, latest_ms, path_ms;
+    } cases[] = {{50, 200, 200}, {50, 1100, MOTION_QUEUED_MAX_MS}, {700, 2100, 700}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct motion motion = {0};
+        motion_note_round_trip(&motion, 3000);
+        motion_note_round_trip(&motion, cases[i].least_ms);
+        motion_note_round_trip(&motion, cases[i].latest_ms);
+        motion_note_kernel_round_trip(&motion,
+                                      &(struct tcp_sample){.round_trip_ms = cases[i].latest_ms});
+        CHECK(motion_path_round_trip_ms(&motion) == cases[i].path_ms);
+    }
 }
 
 TEST(only_a_shrinking_backlog_counts_as_sending)
