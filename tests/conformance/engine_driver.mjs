@@ -58,7 +58,16 @@ const calls = {
   },
   window_after(size, roundTripMs) {
     queue.roundTripMs = roundTripMs;
-    for (let nowMs = 1, encoded = Buffer.alloc(size); nowMs <= 1000; nowMs++) queue.adjust({ encoded }, nowMs);
+    for (let nowMs = 1, encoded = Buffer.alloc(size); nowMs <= 1000; nowMs++) {
+      queue.noteArrival({ encoded }, -2 * roundTripMs, nowMs);
+      queue.adjust({ encoded }, nowMs);
+    }
+    return queue.window;
+  },
+  window_after_call(size, pages) {
+    const page = { encoded: Buffer.alloc(size) };
+    for (let number = 1; number <= pages; number++) queue.noteArrival(page, 0, 1000 * number);
+    for (let number = 1; number <= pages; number++) queue.adjust(page, 1000 * pages);
     return queue.window;
   },
   async snapshots(updates, keys) {

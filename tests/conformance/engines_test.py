@@ -120,7 +120,16 @@ class PythonDriver:
     def window_after(self, size: int, round_trip_ms: int) -> int:
         self.queue.round_trip_ms, page = round_trip_ms, {"encoded": bytes(size)}
         for now_ms in range(1, 1001):
+            self.queue.note_arrival(page, -2 * round_trip_ms, now_ms)
             self.queue.adjust(page, now_ms)
+        return self.queue.window
+
+    def window_after_call(self, size: int, pages: int) -> int:
+        page = {"encoded": bytes(size)}
+        for number in range(1, pages + 1):
+            self.queue.note_arrival(page, 0, 1000 * number)
+        for _ in range(pages):
+            self.queue.adjust(page, 1000 * pages)
         return self.queue.window
 
     def snapshots(self, updates: list[Any], keys: list[str]) -> list[Any]:
@@ -599,9 +608,14 @@ def test_a_page_is_given_out_only_where_it_starts(driver: Driver) -> None:
 
 def test_the_window_is_what_the_program_reads_in_three_round_trips(driver: Driver) -> None:
     for size, round_trip_ms, window in ((99 * KIB, 0, 6000 * KIB), (99 * KIB, 40, 12000 * KIB),
-                                        (99 * KIB, 200, 32 * MIB), (0, 0, 60 * KIB)):
+                                        (99 * KIB, 200, 32 * MIB), (0, 0, 750 * KIB), (3 * KIB, 40, MIB)):
         Play(driver)
         assert driver("window_after", size, round_trip_ms) == window, (size, round_trip_ms)
+
+
+def test_pages_that_arrived_during_a_call_do_not_multiply_the_window(driver: Driver) -> None:
+    Play(driver)
+    assert driver("window_after_call", 63 * KIB, 4) == 64 * KIB
 
 
 def test_a_queue_lengthens_the_round_trip_of_the_path_only_a_little(driver: Driver) -> None:

@@ -47,14 +47,28 @@ TEST(the_window_is_what_the_program_reads_in_three_round_trips)
         uint64_t bytes_per_ms, round_trip_ms, window;
     } cases[] = {{100000, 0, 6000000},
                  {50, 200, PAGE_QUEUE_WINDOW_MIN},
+                 {1000, 40, 750000}, /* the round trip may have grown */
+                 {4000, 40, 1 << 20},
                  {100000, 40, 12000000},
                  {100000, 200, PAGE_QUEUE_WINDOW_MAX}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         ahead = (struct page_queue){0};
-        for (uint64_t now_ms = 1; now_ms <= 1000; now_ms++)
+        for (uint64_t now_ms = 1; now_ms <= 1000; now_ms++) {
+            page_queue_note_arrival(&ahead, cases[i].bytes_per_ms, 0, now_ms);
             page_queue_adjust(&ahead, cases[i].bytes_per_ms, cases[i].round_trip_ms, now_ms);
+        }
         CHECK(ahead.window == cases[i].window);
     }
+}
+
+TEST(pages_that_arrived_during_a_call_do_not_multiply_the_window)
+{
+    ahead = (struct page_queue){0};
+    for (uint64_t page = 1; page <= 4; page++)
+        page_queue_note_arrival(&ahead, 64 << 10, 0, 1000 * page);
+    for (int page = 0; page < 4; page++)
+        page_queue_adjust(&ahead, 64 << 10, 50, 4000);
+    CHECK_NUMBER(ahead.window, 64 << 10);
 }
 
 TEST_MAIN()
