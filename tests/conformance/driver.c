@@ -264,6 +264,16 @@ static enum ca_code skip(struct driver *driver, const json_t *in, json_t *out)
     return code;
 }
 
+/* Skips the changes that have arrived, without waiting. */
+static enum ca_code drain(struct driver *driver, const json_t *in, json_t *out)
+{
+    enum ca_code code = CA_OK;
+    const struct ca_row *row;
+    while (code == CA_OK)
+        code = ca_follow_next(driver->follow, 0, &row);
+    return code == CA_AGAIN ? CA_OK : code;
+}
+
 /* As take, but prints how many microseconds after its log time each change came. */
 static enum ca_code delays(struct driver *driver, const json_t *in, json_t *out)
 {
@@ -346,7 +356,7 @@ static const struct {
     {"take", take},        {"unfollow", unfollow},
     {"ack", ack},          {"skip", skip},
     {"digest", digest},    {"put_at_once", put_at_once},
-    {"delays", delays},
+    {"delays", delays},    {"drain", drain},
 };
 
 static void explain(const struct driver *driver, enum ca_code code, json_t *out)

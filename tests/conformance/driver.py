@@ -147,6 +147,11 @@ class Driver:
         else:
             self.wait(skip_all())
 
+    def drain(self):
+        """Skips the changes that have arrived, without waiting."""
+        while self.next(0) is not None:
+            pass
+
     def delays(self, count):
         """As take, but prints how many microseconds after its log time each change came."""
         async def of_all():

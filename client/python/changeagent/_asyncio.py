@@ -13,7 +13,7 @@ from ._async_session import AsyncSession
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
                      check_watch, first_page, next_page, result_of, waits_for_index)
 from ._engine import NEVER, Engine
-from ._followers import FollowerCore, Source, batch_maker, open_follower
+from ._followers import FollowerCore, Source, batch_maker, note_call, open_follower
 from ._log import Log
 from ._manual_ack import ALL, check_token
 from ._mirror import AsyncMirror, Mirrors, Path, close_soon
@@ -227,6 +227,7 @@ class _AsyncEvents(Generic[T]):
 
     def __init__(self, client: AsyncClient, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._given = client, client._session, core, 0
+        self._timed_out_ms: Optional[int] = None  # when the last call returned without an event
         waits: Set[asyncio.Future[None]] = set()
 
         def wake() -> None:  # must not refer to `self`, or a dropped follower would never be freed
@@ -252,11 +253,14 @@ class _AsyncEvents(Generic[T]):
 
     async def _next(self, end_ms: int) -> Optional[T]:
         core, is_late = self._core, False
+        if self._timed_out_ms is not None or core.is_waiting():
+            note_call(core, self._timed_out_ms, clock_ms())
         while not core.is_stopped:
             self._session.open()
             now = clock_ms()
             change = core.next(now)
             if change is not None or (is_late and core.is_waiting()):
+                self._timed_out_ms = now if change is None else None
                 return change  # no await may come before this return, or a cancellation could lose the change
             if core.is_waiting():
                 await self._wait(min(end_ms, core.next_ms(now)) - now)
@@ -274,6 +278,7 @@ class _AsyncEvents(Generic[T]):
         finally:
             timer.cancel()
             self._waits.discard(wait)
+            self._timed_out_ms = clock_ms()  # asyncio.wait_for() may have cancelled the call
 
     async def close(self) -> None:
         """Ends the iteration, even while a task waits for the next change. A consumer stores its position first."""

@@ -14,7 +14,7 @@ from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_hist
                      check_watch, first_page, next_page, result_of, waits_for_index)
 from ._codec import check_number, encode_body
 from ._engine import NEVER, Engine
-from ._followers import FollowerCore, Source, batch_maker, open_follower
+from ._followers import FollowerCore, Source, batch_maker, note_call, open_follower
 from ._log import Log
 from ._loop import Started, Waiter
 from ._manual_ack import ALL, check_token
@@ -295,6 +295,7 @@ class _Events(Generic[T]):
 
     def __init__(self, client: Client, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._stream = client, client._session, core, stream
+        self._timed_out_ms: Optional[int] = None  # when the last call returned without an event
 
     def __iter__(self: Self) -> Self:
         return self
@@ -320,8 +321,11 @@ class _Events(Generic[T]):
                 if core.is_stopped:
                     return None
                 now = clock_ms()
+                if self._timed_out_ms is not None or core.is_waiting():
+                    note_call(core, self._timed_out_ms, now)
                 event = core.next(now) or self._wait(
                     NEVER if timeout is None or timeout >= NEVER else now + round(timeout * 1000))
+                self._timed_out_ms = clock_ms() if event is None else None
                 return None if event is None else finish(event, clock_ms())
         except BaseException:
             with session.loop.lock:

@@ -65,6 +65,13 @@ def _of_log(core: object) -> Optional[Follower]:
     return core if isinstance(core, Follower) else None
 
 
+def note_call(core: object, timed_out_ms: Optional[int], now_ms: int) -> None:
+    """See PageQueue.note_call()."""
+    log = _of_log(core)
+    if log is not None:
+        log.note_call(timed_out_ms, now_ms)
+
+
 class Followers:
     """Tracks the followers of a client. The thread that frees a dropped follower must not touch the sockets, so the
     client's next work() stops that follower."""

@@ -125,3 +125,21 @@ def test_the_pages_grow_for_a_program_that_works_in_batches(sandbox, language):
         if any(later - earlier > 350000 for earlier, later in zip([0, *credits], credits)):
             return
     check(False, "the credits are %r" % credits)
+
+
+@pytest.mark.parametrize("language", ["c", "python"])
+def test_the_window_grows_for_a_program_that_polls_and_sleeps(sandbox, language):
+    """It gets one window for each poll, so a window of one page would let any writer outrun it."""
+    node = one_node(sandbox)
+    for _ in range(10):
+        write(node, *({"data": os.urandom(10000)} for _ in range(30)))
+    front = front_of(node)
+    driver = open_driver(sandbox, language, [node], {"endpoints": [front.api]})
+    driver.call("follow")
+    for _ in range(30):
+        driver.call("drain")
+        credits = [fields["bytes"] for _, fields in front.faults.sent("credit") if fields.get("bytes")]
+        if any(later - earlier >= 1 << 20 for earlier, later in zip([0, *credits], credits)):
+            return
+        time.sleep(0.9)
+    check(False, "the credits are %r" % credits)
