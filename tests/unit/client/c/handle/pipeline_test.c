@@ -62,6 +62,7 @@ TEST(refused_puts_are_sent_again_before_those_behind_them)
         begin_many(stage->ca, 1, 10);
         wait_until_answered(stage, 10, 2);
         refuse_all(stage, ERR_NONE);
+        warm_up(stage, 2); /* the puts may have been sent and refused once more */
         begin_many(stage->ca, 11, 20);
         check_order(stage, 20);
         stage_close(stage);
