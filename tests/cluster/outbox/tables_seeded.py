@@ -160,7 +160,8 @@ def damage(node, draw):
     for _ in range(1000):
         key, tag = address(draw.choice(("price", "item")), draw.choice(TENANTS), draw.randrange(ROWS))
         changes.append({"key": key, "tags": [tag], **draw.choice(({"delete": True}, {"data": b"0"}))})
-    wait_for("the damage", lambda: put_map(node.places()["api"], {"changes": changes})["verb"] == "put_done")
+    wait_for("the damage",  # a node that is killed does not reply
+             lambda: (put_map(node.places()["api"], {"changes": changes}, 5) or {}).get("verb") == "put_done")
 
 
 def migrate(migration, shop, node, draw):
@@ -168,8 +169,10 @@ def migrate(migration, shop, node, draw):
     table = draw.choice(("price", "item", "item"))
     migration.sql("BEGIN;" + PUBLISH[table] % "" + PUBLISH[table] % ",at" +
                   "SELECT changeagent.repair('price', 1000), changeagent.repair('item', 1000)")
-    damage(node, draw)
-    migration.sql("COMMIT")
+    try:
+        damage(node, draw)
+    finally:
+        migration.sql("COMMIT")  # or the writers would wait forever
     check(shop.answer(300) == "", shop.answer())
     migration.sql("BEGIN; SELECT changeagent.unpublish('%s');" % table + PUBLISH[table] % ",at" + TRACK + "COMMIT")
 

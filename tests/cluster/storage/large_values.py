@@ -43,6 +43,7 @@ def test_large_values_are_stored_once_and_survive_a_trim(sandbox):
     check(state_bytes(leader) < 8 * LARGE_SIZE, "state.db has %d bytes" % state_bytes(leader))
 
     trim_first_segment(leader, cluster.nodes)
+    wait_for("fresh counters", lambda: status(leader)["processes"]["storage"]["segments_cut"])
     copied = status(leader)["processes"]["storage"]["value_bytes_copied"]
     check(15 * LARGE_SIZE < copied < 19 * LARGE_SIZE, "%d bytes were copied for 17 values of that segment" % copied)
     newcomer = add_node(cluster)  # its snapshot has values in state.db and in the log
