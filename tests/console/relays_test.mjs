@@ -1,20 +1,26 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { BIN, eventually, run } from "./world.mjs";
+
+// An ordinary user is root only in the namespace of the tests, which has no other user for PostgreSQL to run as.
+const hasUsers = !/^\s*0\s+\d+\s+1\s*$/.test(readFileSync("/proc/self/uid_map", "utf8"));
+const AS_POSTGRES = hasUsers ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
+  : ["unshare", "--map-user=postgres", "--map-group=postgres"];
 
 class Postgres {
   programs = `/usr/lib/postgresql/${Math.max(...readdirSync("/usr/lib/postgresql"))}/bin`;
   dir = mkdtempSync("/tmp/ca-pg.");
 
   #control(program, ...words) {
-    execFileSync("setpriv", ["--reuid=postgres", "--regid=postgres", "--clear-groups", `${this.programs}/${program}`,
-      "-D", `${this.dir}/data`, ...words], { cwd: this.dir, stdio: "ignore" });
+    const [command, ...options] = AS_POSTGRES;
+    execFileSync(command, [...options, `${this.programs}/${program}`, "-D", `${this.dir}/data`, ...words],
+      { cwd: this.dir, stdio: "ignore" });
   }
 
   start() {
-    execFileSync("chown", ["postgres", this.dir]);
+    if (hasUsers) execFileSync("chown", ["postgres", this.dir]);
     this.#control("initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync");
     this.#control("pg_ctl", "start", "-w", "-l", "log.txt", "-o", `-k ${this.dir} -h '' -c fsync=off`);
   }
