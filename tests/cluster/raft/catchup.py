@@ -5,6 +5,7 @@ import shutil
 import subprocess
 
 from kit.backups import backup
+from kit.disks import wait_for_flush
 from kit.harness import (PATIENCE_S, Failed, ask_until, check, dump, has_long_form, log_of, probe_status,
                          put_until_done, status, tool, wait_for, wait_leader)
 from kit.members import make_node
@@ -27,6 +28,7 @@ def left_behind(sandbox, megabytes, settings):
     victim.kill()
     history += fill(sandbox, others, megabytes)
     for node in others:
+        wait_for_flush(node)  # a snapshot ends where state.db does, and must be large
         node.kill()
         node.start()
     wait_leader(others)

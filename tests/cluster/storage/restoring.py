@@ -6,6 +6,7 @@ import msgpack
 
 from kit.backups import backup, cursor_of, launch, restored, wait_history
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, run_merged as run
+from kit.disks import wait_for_flush
 from kit.harness import (PATIENCE_S, Follower, ask, ask_until, check, dump, log_of, put_until_done, status, tool,
                          wait_for, wait_leader)
 from kit.members import make_node, members, wait_voters
@@ -145,6 +146,7 @@ def lose_two(sandbox):
     sandbox.followers.append(follower)
     wait_for("all of it", lambda: status(first)["last_id"] == 100 == follower.last_id(), every=0.05)
     check(len(history) == 100, "%d writes" % len(history))
+    wait_for_flush(first)  # a killed node knows only the changes in state.db to be committed
     old, cursor = status(first), cursor_of(first, 50)
     code, words = force(first, "--yes")
     check(code == 111 and "E_LOCKED" in words, "a running node: %d %s" % (code, words))
