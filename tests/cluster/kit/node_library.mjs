@@ -29,9 +29,10 @@ export function storedPosition(name) {
   return JSON.parse(output) ?? undefined;
 }
 
+/** Tries at least 10 times, because `isReached` may block the event loop, and with it the library, for all of `ms`. */
 export async function waitFor(what, isReached, ms = settings.patience_ms) {
-  for (const end = performance.now() + ms; !(await isReached()); await sleep(50))
-    if (performance.now() > end) throw new Error(`timed out waiting for ${what}`);
+  for (let end = performance.now() + ms, tries = 1; !(await isReached()); tries++, await sleep(50))
+    if (performance.now() > end && tries >= 10) throw new Error(`timed out waiting for ${what}`);
 }
 
 /** Writes `count` changes with one tag, and returns their ids. */
