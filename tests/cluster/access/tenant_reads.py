@@ -42,14 +42,14 @@ def test_status_shows_validators_only_to_clients_that_may_read_everything(sandbo
         check("north" not in repr(reply) and "elections" in reply["processes"]["consensus"], "%s: %r" % (name, reply))
 
 
-def quickest_ms(client, **fields):
-    """The minimum does not depend on the load of the machine."""
-    times = []
-    for _ in range(10):
+def quickest_ms(client, terms, **fields):
+    """Returns the least time of a list with each term. They take turns, so that they meet the same load."""
+    times = {term: [] for term in terms}
+    for term in terms * 100:
         begun = time.monotonic()
-        check(client.ask("list", **fields)["verb"] == "list_is", "list %r failed" % fields)
-        times.append(1000 * (time.monotonic() - begun))
-    return min(times)
+        check(client.ask("list", tags=[term], **fields)["verb"] == "list_is", "list %r failed" % fields)
+        times[term].append(1000 * (time.monotonic() - begun))
+    return [min(times[term]) for term in terms]
 
 
 @has_long_form
@@ -62,7 +62,7 @@ def test_a_poll_of_a_path_does_not_read_all_its_tags(sandbox):
     head = client.ask("head")["id"]
     for fields in ({"since": head}, {"since": head - 1}, {"since": head - 2}, {"last": True, "limit": 1},
                    {"since": head - 2, "no_tags": ["other"]}):
-        exact, path = (quickest_ms(client, tags=[term], **fields) for term in ("p/last", "p/*"))
+        exact, path = quickest_ms(client, ["p/last", "p/*"], **fields)
         sandbox.say("%r: %.2f ms for a tag, %.2f ms for the path" % (fields, exact, path))
         check(path < exact + 5, "%r takes %.1f ms, and %.1f ms for one tag" % (fields, path, exact))
 
