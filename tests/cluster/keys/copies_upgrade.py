@@ -1,6 +1,8 @@
 """Machines are upgraded long after their servers, or before them: `sync` and mirrors across releases."""
+import contextlib
 import os
 import shutil
+import sqlite3
 
 from kit.backups import backup, launch
 from kit.commands import command
@@ -11,7 +13,9 @@ from kit.keys import Model, trim, try_put
 from kit.node_library import need_library
 from kit.nodes import feature_level, wait_level
 from kit.releases import LEVEL, LEVEL5, each_release, older_node
-from kit.sync import PREFIX, files_at, put_files
+from kit.shell import same
+from kit.sync import PREFIX, Target, files_at, put_files
+from kit.sync_tables import read_tables
 
 
 def wait_reports(node: tool.Node, id: int) -> None:
@@ -84,3 +88,20 @@ def test_the_copies_of_every_release_open_and_continue(sandbox: Sandbox) -> None
         wait_reports(node, done["last_id"])
         check(os.stat(unchanged).st_ino == inode, "sync wrote an unchanged file again")
         copies.stop()
+
+
+def test_the_tables_of_every_release_continue(sandbox: Sandbox) -> None:
+    """Without the stored pattern, the table would be named `acme`."""
+    for archive in fixtures("tables"):
+        node = unpack(sandbox, archive)[1]
+        target = Target(sandbox, node, "shop.db", True, extract(sandbox, archive, "tables"))
+        start_at_its_time(node, record_of(archive))
+        wait_leader([node])
+        try_put(node, {"changes": [{"key": "shop/acme/price/1", "delete": True},
+                                   {"key": "shop/acme/price/3", "data": b'{"id": 3, "eur": 4.25}'}]})
+        same(target.once(prefix="shop/"), "")
+        with contextlib.closing(sqlite3.connect(target.path)) as db:
+            same(read_tables(db), {"price": [{"id": 2, "eur": 2.5}, {"id": 3, "eur": 4.25}]})
+            same(db.execute("SELECT * FROM total").fetchall(), [(6.75,)])
+            same(db.execute("SELECT name FROM pragma_index_info('by_eur')").fetchall(), [("eur",)])
+        node.stop()
