@@ -57,6 +57,13 @@ TEST(a_filter_depends_on_the_tags_and_the_kind_but_not_on_the_order)
     CHECK(follow_filter(&ab, true) != follow_filter(&a, true));
 }
 
+/* Clients store it in their ids, so another value would make every copy start again. */
+TEST(the_value_of_a_filter_is_the_same_in_every_release)
+{
+    const struct texts x = {.count = 1, .at = {SPAN_TEXT("x")}};
+    CHECK(follow_filter(&x, true) == UINT64_C(14262525383069360594));
+}
+
 TEST(a_copy_resumes_at_any_stage_of_its_own_history)
 {
     CHECK(resumes(follow_copy_first_id(FILTER, &head)));
