@@ -56,7 +56,8 @@ const isAllowed = view => isMonitor() ? MONITOR_VIEWS.includes(view.show) : view
 const seesOverview = () => isAllowed(VIEWS.get("overview"));
 const defaultView = () => seesOverview() ? "overview" : readablePrefixes().length > 0 ? "keys" : "changes";
 const viewsWithItems = new Set();
-let session = null; // an AbortController that is aborted when the token changes
+/** @type {AbortController | null} */
+let session = null; // aborted when the token changes
 /** @type {{name: string, controller: AbortController, navigate?: Function | void} | null} */
 let shown = null;
 

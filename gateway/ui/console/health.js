@@ -8,6 +8,7 @@ const INTERVAL_MS = 1000, TIMEOUT_MS = 5000, TIMEOUT_MAX_MS = 30000, KEPT_MS = 3
 const GAP_MS = 15000;
 
 const listeners = new Set();
+/** @type {{verdict: any, overview: any, samples: any[], isStale: boolean} | null} */
 let health = null;
 
 // Calls the listener with {verdict, overview, samples, isStale}, now and after each poll. While the gateway does not
@@ -45,7 +46,9 @@ function sampleOf(before, after) {
 }
 
 export async function watchHealth(signal) {
-  let overview = null, samples = [], timeoutMs = TIMEOUT_MS;
+  /** @type {any} */
+  let overview = null;
+  let samples = [], timeoutMs = TIMEOUT_MS;
   health = null;
   while (!signal.aborted) {
     const beganMs = performance.now();

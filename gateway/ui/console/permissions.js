@@ -3,6 +3,7 @@
 
 import { get } from "./api.js";
 
+/** @type {any} */
 let permissions = null;
 
 export async function loadPermissions(signal) {

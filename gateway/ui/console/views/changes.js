@@ -71,7 +71,9 @@ function liveLog(filter, signal) {
   const list = table("Changes", COLUMNS, []), state = h("span.grow", { role: "status" }), remark = h("div"), problem = h("div");
   const toggle = h("button", { onclick: () => setLive(following === null) });
   const older = h("button.small", { hidden: true, onclick: showOlder }, "Show older"), olderPages = h("div");
-  let following = null, prev;
+  /** @type {AbortController | null} */
+  let following = null;
+  let prev;
 
   function shown(last, error) {
     update(problem, error && errorNotice(error));

@@ -27,6 +27,7 @@ function valueInput(initial, showError) {
   const area = h("textarea", { rows: 14, spellcheck: "false", autocapitalize: "off" });
   const mode = select("", "", { text: "Text", hex: "Hex" });
   const formatButton = h("button", { type: "button", onclick: format }, "Format JSON");
+  /** @type {string | null} */
   let lineBreak = null; // null while the value is shown as hex
 
   const bytes = () => lineBreak ? new TextEncoder().encode(area.value.replaceAll("\n", lineBreak)) : fromHex(area.value);

@@ -13,6 +13,7 @@ const TYPING_MS = 200;
 // Returns a function that creates a new AbortSignal on each call and aborts the previous signal. Aborting `parent`
 // aborts the current signal.
 function successiveSignals(parent) {
+  /** @type {AbortController | null} */
   let controller = null;
   parent.addEventListener("abort", () => controller?.abort());
   return () => {
