@@ -27,7 +27,7 @@ VARIANT ?= plain
 OUT     := build/$(VARIANT)
 CCACHE  := $(shell command -v ccache >/dev/null 2>&1 && echo "ccache ")
 ifeq ($(VARIANT),fuzz)
-override CC := $(CCACHE)clang
+override CC := $(CCACHE)clang-19
 else ifeq ($(origin CC),default)
 CC      := $(CCACHE)cc
 endif
@@ -52,7 +52,7 @@ export CCACHE_DEPEND := 1
 LIBRARIES := $(foreach v,CC PKG_CONFIG PKG_CONFIG_PATH,$(if $($(v)),$(v)='$($(v))')) scripts/libraries
 
 # The path of the checkout is kept out of the objects, so that all checkouts share the compiler cache.
-CFLAGS_ALL := -std=gnu17 -I. -D_GNU_SOURCE -pthread -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wvla \
+CFLAGS_ALL := -std=gnu23 -I. -D_GNU_SOURCE -pthread -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wvla \
 	-Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wno-unused-parameter \
 	-fno-common '-ffile-prefix-map=$(CURDIR)=.' -MD -MP $(FLAGS_$(VARIANT)) $(CPPFLAGS) $(CFLAGS) $(shell $(LIBRARIES) cflags)
 LINK = $(CC) $(FLAGS_$(VARIANT)) -pthread $(CFLAGS) $(LDFLAGS)
@@ -155,7 +155,7 @@ include scripts/install.mk scripts/static.mk
 # What several suites of scripts/test need. It is built first, because they run at the same time. The Python library
 # is compiled once, and not by each program that a test starts.
 .PHONY: quick-programs test-programs unit-programs pure-programs
-test-programs: quick-programs node-sqlite rig-programs
+test-programs: quick-programs rig-programs
 quick-programs: cluster-programs $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library node-tools
 	@/usr/bin/python3 -m compileall -q --invalidation-mode checked-hash client/python
 
@@ -238,7 +238,7 @@ clean:
 format:
 	clang-format-19 -i $$(scripts/source-files | grep '\.[ch]$$')
 
-analyze: node-tools
+analyze: node-tools node-library
 	@scripts/analyze
 
 tidy: all $(OUT)/libinternal.a

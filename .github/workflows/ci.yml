@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: debian:12
+      image: gcc:16
       # The tests create network namespaces, and mount disks that lose unsynced data. They also need an init that
       # reaps the processes which they kill.
       options: --privileged --init --volume /dev:/dev
@@ -30,6 +30,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the tests of upgrades build earlier releases
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4

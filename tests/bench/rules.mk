@@ -30,7 +30,7 @@ $(FLEET_CONTROLS): private LIBS += -lnghttp2 -lssl -lcrypto
 
 $(OUT)/tests/bench/fleet_clock.so: tests/bench/fleet_clock.c
 	@mkdir -p $(@D)
-	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
+	$(CC) -std=gnu23 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
 
 .PHONY: bench-fleet
 bench-fleet: all $(FLEET_TOOLS) $(OUT)/tests/bench/fleet_clock.so

@@ -253,9 +253,6 @@ def is_missing(product, choice):
 
 
 def is_playable(product, scenario):
-    needs_sqlite = scenario.choices["consumer"] == "Node" and "checkpoint" in scenario.choices["start"]
-    if needs_sqlite and not product.node_has_sqlite:
-        return False
     chosen = [*scenario.choices.items(), *(("event", event) for event, _ in scenario.steps)]
     return not any(is_missing(product, choice) for choice in chosen)
 

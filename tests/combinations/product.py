@@ -35,12 +35,6 @@ def knows_current(root: str) -> bool:
                for path in glob.glob(os.path.join(root, "protocol", "**", "messages.def"), recursive=True))
 
 
-def node_has_sqlite(root: str) -> bool:
-    script = "import(process.argv[1]).then((module) => module.loadSqlite())"
-    argv = ["node", "-e", script, os.path.join(root, "build", "node", "checkpoint_file.js")]
-    return subprocess.run(argv, capture_output=True, check=False, timeout=300).returncode == 0
-
-
 class Product:
     def __init__(self, checkout, nodes, libraries, directory):
         """`nodes` replaces the checkout for the servers and the operator's commands, and `libraries` for all clients.
@@ -72,7 +66,6 @@ class Product:
         self.proves_positions = self.marks_positions and self.tells_fork_id
         self.stores_filters = self.doubts and (not is_excused or level_of(root) >= LEVEL_FILTERS)
         self.reads_current = knows_current(self.nodes_root) and knows_current(root)
-        self.node_has_sqlite = node_has_sqlite(root)
         # Python would otherwise compile the library at each start.
         self.environment = {name: value for name, value in os.environ.items()
                             if not name.startswith(("CHANGEAGENT_", "PYTHON"))}
@@ -86,8 +79,6 @@ class Product:
             return False
         earlier = copy.copy(self)
         earlier.use_clients(root, True, "consumer-" + folder)
-        if self.node_has_sqlite and not earlier.node_has_sqlite:
-            return False
         earlier.prepare_consumers()
         self.earlier[folder] = earlier
         return True
@@ -134,7 +125,7 @@ class Product:
         sources = [path for folder in ("client/c", "protocol", "common")
                    for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)]
         objects = [os.path.join(self.root, "build", "plain", path[:-2] + ".o") for path in sources]
-        run("gcc", "-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
+        run("gcc", "-std=gnu23", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
             *([] if self.has_keys else ["-DWITHOUT_KEYS"]),
             "-I", self.root, os.path.join(HERE, "consumer.c"), *objects, "-Wl,--as-needed", *LIBRARIES,
             "-o", self.c_consumer)

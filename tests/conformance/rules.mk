@@ -5,7 +5,7 @@ $(OUT)/tests/conformance/driver: $(OUT)/tests/conformance/driver.o $(foreach f,c
 
 # make conformance-mistakes  Check that the scenarios detect mistakes that are planted in the libraries.
 .PHONY: conformance-mistakes
-conformance-mistakes: all node-sqlite
+conformance-mistakes: all node-library
 	@tests/cluster/build-older
 	@tests/conformance/mistakes $(SCENARIOS)
 
@@ -36,18 +36,7 @@ NPM_CI := npm ci --ignore-scripts --no-audit --no-fund --silent
 node-tools:
 	@cd tests && { [ node_modules/.package-lock.json -nt package-lock.json ] || $(NPM_CI); }
 
-# make node-sqlite    Build the native part of better-sqlite3, unless this Node has node:sqlite.
-# Its own installer downloads a binary, or else compiles for a minute or more. Without optimization that takes seconds.
-.PHONY: node-sqlite
-node-sqlite: node-library
-	@[ ! -d node_modules/better-sqlite3 ] || node -e 'import("./build/node/checkpoint_file.js").then((m) => m.loadSqlite())' 2>/dev/null || \
-	    { cd node_modules/better-sqlite3 && mkdir -p build && \
-	      $(CC) -w -fPIC -DSQLITE_THREADSAFE=2 -DSQLITE_ENABLE_COLUMN_METADATA -c deps/sqlite3/sqlite3.c -o build/sqlite3.o && \
-	      g++ -std=c++20 -w -shared -fPIC -Wl,-Bsymbolic -DNODE_GYP_MODULE_NAME=better_sqlite3 -DBUILDING_NODE_EXTENSION -Ideps/sqlite3 \
-	          -I"$$(node -p 'path.resolve(process.execPath, "../../include/node")')" src/better_sqlite3.cpp build/sqlite3.o \
-	          -o build/better_sqlite3.node; }
-
-conformance: all $(OUT)/tests/conformance/driver $(if $(CLIENTS),$(if $(filter node,$(CLIENTS)),node-sqlite),node-sqlite)
+conformance: all $(OUT)/tests/conformance/driver $(if $(CLIENTS),$(if $(filter node,$(CLIENTS)),node-library),node-library)
 	@tests/cluster/build-older
 	@/usr/bin/python3 tests/conformance/vectors.py
 	@/usr/bin/python3 tests/conformance/python_test.py

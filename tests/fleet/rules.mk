@@ -5,7 +5,7 @@ $(OUT)/tests/fleet/scheduler: $(OUT)/tests/fleet/clock/scheduler.o
 
 $(OUT)/tests/fleet/preload.so: tests/fleet/clock/preload.c tests/fleet/clock/shared_clock.h
 	@mkdir -p $(@D)
-	$(CC) -std=gnu17 -I. -D_GNU_SOURCE -U_FORTIFY_SOURCE -O2 -Wall $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
+	$(CC) -std=gnu23 -I. -D_GNU_SOURCE -U_FORTIFY_SOURCE -O2 -Wall $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
 
 .PHONY: fleet fleet-programs
 fleet-programs: $(OUT)/tests/fleet/scheduler $(OUT)/tests/fleet/preload.so

@@ -23,7 +23,7 @@ powercut-quick: rig-programs
 	@$(call RIGS,plain) /usr/bin/python3 tests/rigs/powercut.py quick
 $(OUT)/tests/rigs/shim.so: tests/rigs/shim.c
 	@mkdir -p $(@D)
-	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -U_FORTIFY_SOURCE -fPIC -shared $< -o $@
+	$(CC) -std=gnu23 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -U_FORTIFY_SOURCE -fPIC -shared $< -o $@
 
 # make fail-nth [EVERY=k SHARE=i]  Make the n-th disk operation fail, for every k-th value of n.
 # make fail-nth-quick  Run a sample of fail-nth.

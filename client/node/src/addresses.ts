@@ -42,7 +42,7 @@ export function isGreeted(endpoint: string): Promise<boolean> {
     socket.unref().setTimeout(GREETING_MS, () => socket.destroy());
     socket.on("error", () => socket.destroy());
     socket.on("close", () => resolve(received[0] === 0xff && received[SIGNATURE_SIZE - 1] === 0x7f));
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       received = Buffer.concat([received, bytes]);
       if (received.length >= SIGNATURE_SIZE) socket.destroy();
     });

@@ -1,5 +1,5 @@
 /** Reads the changes of a verified checkpoint from its SQLite file, in the order of the log. */
-import { createRequire } from "node:module";
+import { DatabaseSync } from "node:sqlite";
 import { Unusable } from "./checkpoint_copy.js";
 import { Refused } from "./errors.js";
 import { matches } from "./followed.js";
@@ -8,44 +8,9 @@ import { Pacer } from "./pacer.js";
 import { Change } from "./types.js";
 
 const APPLICATION_ID = 0x63614350, VERSION = 1;
-/** Text columns that may contain NUL are read as bytes, because some versions of node:sqlite truncate text at a NUL. */
+/** Text columns that may contain NUL are read as bytes. */
 const ROWS = "SELECT id, tags, CAST(key AS BLOB) AS key, ts, type, CAST(ctype AS BLOB) AS ctype, writer, " +
   "CAST(data AS BLOB) AS data, headers FROM changes WHERE id <= ? ORDER BY id";
-
-/** The statement methods that node:sqlite and better-sqlite3 share, plus each library's own method for reading integers
- * as bigints. */
-interface Statement {
-  get(): Fields;
-  iterate(...parameters: unknown[]): IterableIterator<Fields>;
-  setReadBigInts?(on: boolean): void;
-  safeIntegers?(on: boolean): void;
-}
-
-interface Database {
-  prepare(sql: string): Statement;
-  close(): void;
-}
-
-export type OpenDatabase = (path: string) => Database;
-
-/** Loads SQLite when the first checkpoint needs it. Throws Refused if no SQLite module is available. */
-export function loadSqlite(): OpenDatabase {
-  const require = createRequire(import.meta.url);
-  try {
-    const { DatabaseSync, StatementSync } = require("node:sqlite");
-    if (StatementSync.prototype.iterate) return (path) => new DatabaseSync(path, { readOnly: true });
-  } catch {
-    // This version of Node does not have node:sqlite.
-  }
-  try {
-    const BetterSqlite = require("better-sqlite3");
-    new BetterSqlite(":memory:").close(); // this loads the native module, which may not have been built
-    return (path) => new BetterSqlite(path, { readonly: true });
-  } catch (error) {
-    throw new Refused("E_UNSUPPORTED", "reading a checkpoint needs SQLite; use Node 22.13 or newer, or run `npm install " +
-      `better-sqlite3@12\` on Node 20 (${(error as Error).message.split("\n")[0]})`);
-  }
-}
 
 function toBuffer(bytes: Uint8Array | null): Buffer {
   return bytes ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length) : Buffer.alloc(0);
@@ -60,15 +25,12 @@ function toChange(row: Fields, tags: string[]): Change {
 export class CheckpointFile {
   /** The id of the last change that changes() yields; 0 if there is none. */
   lastId = 0;
-  readonly #database: Database;
-  /** Keeps the running statement alive. Some versions of node:sqlite finalize a statement if only its iterator refers
-   * to it. */
-  #statement: Statement | undefined;
+  readonly #database: DatabaseSync;
 
   /** Only changes with one of `tags` are read, or all changes if `tags` is empty. */
-  constructor(open: OpenDatabase, path: string, private readonly tags: readonly string[], private readonly signal: AbortSignal) {
+  constructor(path: string, private readonly tags: readonly string[], private readonly signal: AbortSignal) {
     try {
-      this.#database = open(path);
+      this.#database = new DatabaseSync(path, { readOnly: true });
     } catch (error) {
       throw new Refused("E_IO", `cannot open the copy of the checkpoint at ${path}: ${(error as Error).message}`);
     }
@@ -77,8 +39,8 @@ export class CheckpointFile {
   /** Checks the format, and finds `lastId`. Throws Unusable. */
   async check(): Promise<void> {
     try {
-      if (this.#database.prepare("PRAGMA application_id").get().application_id !== APPLICATION_ID) throw new Error("wrong application id");
-      const version = this.#database.prepare("PRAGMA user_version").get().user_version;
+      if (this.#database.prepare("PRAGMA application_id").get()?.application_id !== APPLICATION_ID) throw new Error("wrong application id");
+      const version = this.#database.prepare("PRAGMA user_version").get()?.user_version;
       if (version !== VERSION) throw new Unusable("version", `it has format ${version}, which this library cannot read; upgrade the library`);
       this.#database.prepare(ROWS);
       for await (const [row] of this.#select("SELECT id, tags FROM changes ORDER BY id DESC")) {
@@ -98,12 +60,10 @@ export class CheckpointFile {
     }
   }
 
-  async *#select(sql: string, ...parameters: unknown[]): AsyncGenerator<[row: Fields, tags: string[]], void> {
+  async *#select(sql: string, ...parameters: bigint[]): AsyncGenerator<[row: Fields, tags: string[]], void> {
     const pacer = new Pacer();
-    this.#statement = this.#database.prepare(sql);
-    this.#statement.setReadBigInts?.(true);
-    this.#statement.safeIntegers?.(true);
-    for (const row of this.#statement.iterate(...parameters)) {
+    const rows: Iterable<Fields> = this.#database.prepare(sql, { readBigInts: true }).iterate(...parameters);
+    for (const row of rows) {
       if (pacer.isDue()) await pacer.pause();
       this.signal.throwIfAborted();
       const tags: string[] = JSON.parse(row.tags);

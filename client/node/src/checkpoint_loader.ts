@@ -1,7 +1,7 @@
 /** Finds the newest intact checkpoint that covers a follower's tags, and opens a copy of it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CheckpointCopy, Unusable, type Listed } from "./checkpoint_copy.js";
-import { CheckpointFile, loadSqlite } from "./checkpoint_file.js";
+import { CheckpointFile } from "./checkpoint_file.js";
 import { parseCursor } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, Refused, TimedOut } from "./errors.js";
@@ -104,11 +104,10 @@ export class CheckpointLoader {
   }
 
   async #loadOne(listed: Listed): Promise<Loaded> {
-    const open = loadSqlite();
     if (this.#copy?.listed.url !== listed.url || !this.#copy.listed.sha256.equals(listed.sha256)) await this.#dropCopy();
     this.#copy ??= await CheckpointCopy.open(listed);
     await this.#copy.fetch(this.engine.timeoutMs, this.signal);
-    const file = new CheckpointFile(open, this.#copy.path, this.tags, this.signal);
+    const file = new CheckpointFile(this.#copy.path, this.tags, this.signal);
     try {
       await file.check();
     } catch (error) {

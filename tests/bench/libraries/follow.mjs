@@ -1,10 +1,11 @@
 // Catches up in Node, as ../rivals/consuming.py describes. The first argument is the file of our library, or "nats".
 const [library, endpoint, tag, count] = process.argv.slice(2);
-const { Client, connect } = await import(library);
+const modules = library === "nats" ? ["@nats-io/transport-node", "@nats-io/jetstream"] : [library];
+const { Client, connect, jetstream } = Object.assign({}, ...await Promise.all(modules.map((name) => import(name))));
 const begun = performance.now(), cpu = process.cpuUsage();
 
 async function followNats() {
-  const consumer = await (await connect({ servers: endpoint })).jetstream().consumers.get("S", { filterSubjects: `s.${tag || ">"}` });
+  const consumer = await jetstream(await connect({ servers: endpoint })).consumers.get("S", { filter_subjects: `s.${tag || ">"}` });
   return consumer.consume({ max_messages: 10000 }); // the default of 100 would make it wait for many round trips
 }
 

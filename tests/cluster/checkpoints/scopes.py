@@ -8,7 +8,7 @@ from kit.commands import CHANGEAGENT
 from kit.credentials import Node
 from kit.files import directory_in
 from kit.harness import PATIENCE_S, check
-from kit.node_library import need_sqlite, run_short_program
+from kit.node_library import run_short_program
 from kit.python_library import changeagent
 
 CASES = (  # what the client may read, its tags, and the scope; None: it reads the log
@@ -33,7 +33,6 @@ def resets(sandbox, api, tags):
 
 
 def test_a_follower_starts_from_the_narrowest_scope_that_covers_it(sandbox):
-    need_sqlite()
     node, ids = Node(sandbox), {None: 0}
     for scope in "acme/*", "acme/a", "*":
         ids[scope] = node.operator.put(key="acme/k", tags=["acme/a"])["id"]

@@ -7,7 +7,7 @@ from kit.changes import write
 from kit.checkpoints import Maker
 from kit.files import directory_in
 from kit.harness import PATIENCE_S, check
-from kit.node_library import need_sqlite, plain_node, run_functions
+from kit.node_library import plain_node, run_functions
 from kit.python_library import Server, changeagent, raised
 from kit.retention import trim_with_noise
 
@@ -138,11 +138,9 @@ def test_node_batches(sandbox):
 
 def test_a_node_batch_ends_before_a_reset_or_an_error(sandbox):
     node = plain_node(sandbox)
-    need_sqlite()
     run_functions(sandbox, PROGRAM, "endsBeforeATrim", api=node.places()["api"])
 
 
 def test_node_warns_once_about_a_token_without_manual_acknowledgment(sandbox):
     node = plain_node(sandbox)
-    need_sqlite()
     run_functions(sandbox, PROGRAM, "warnsOnceAboutAToken", api=node.places()["api"])

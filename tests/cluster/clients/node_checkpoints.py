@@ -8,7 +8,7 @@ from kit.changes import write
 from kit.checkpoints import Maker, fill_lamps, wait_listed
 from kit.files import directory_in
 from kit.harness import tool
-from kit.node_library import need_sqlite, plain_node, run_functions
+from kit.node_library import plain_node, run_functions
 from kit.retention import cut_log, wait_first_id
 
 
@@ -19,7 +19,6 @@ class QuietHandler(SimpleHTTPRequestHandler):
 
 def test_node_follower_loads_a_checkpoint_from_a_bad_store(sandbox):
     node, store, port = plain_node(sandbox), directory_in(sandbox, "store"), tool.free_ports(1)[0]
-    need_sqlite()
     fill_lamps(node, 300)
     cursor = cursor_of(node, 10)
     write(node, {"key": "bytes", "data": bytes(range(256)), "type": 2 ** 62, "headers": {"nul": "\0"}},

@@ -10,7 +10,7 @@ import subprocess
 
 from kit.commands import CHANGEAGENT, execute
 from kit.credentials import Node
-from kit.harness import PATIENCE_MS, ROOT, TESTS, Skipped, check
+from kit.harness import PATIENCE_MS, ROOT, TESTS, check
 from kit.machine import need_program, outer_network
 from kit.nodes import one_node
 
@@ -68,14 +68,6 @@ def run_functions(sandbox, program, *names, before=(), **settings):
         if process.returncode != 0 or not output.endswith("passed\n"):
             failures.append("%s exited with %d: %s" % (name, process.returncode, output[-1500:]))
     check(not failures, "\n".join(failures))
-
-
-def need_sqlite():
-    if int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 20:
-        raise Skipped("checkpoints need Node 20")
-    with open(__file__, encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
-        make("node-sqlite")
 
 
 def run_short_program(*words):

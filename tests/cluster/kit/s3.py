@@ -11,7 +11,7 @@ import sys
 from kit.commands import CHANGEAGENT, make_certificate
 from kit.files import directory_in
 from kit.harness import check, wait_for
-from kit.node_library import NODE_LIBRARY, need_sqlite
+from kit.node_library import NODE_LIBRARY, need_library
 from kit.python_library import LIBRARY
 
 LANGUAGES = ("c", "python", "node")
@@ -35,7 +35,7 @@ SECRET = {"AWS_ACCESS_KEY_ID": "someone", "AWS_SECRET_ACCESS_KEY": "a secret"}
 def prepare(sandbox):
     """Removes the machine's own AWS settings and proxies from this test. Creates a certificate for 127.0.0.1, which
     the programs of the test trust, and returns its file and that of its key."""
-    need_sqlite()
+    need_library()
     for name in list(os.environ):
         if name.startswith("AWS_") or name.lower().endswith("_proxy"):
             del os.environ[name]

@@ -13,7 +13,7 @@ from kit.consumers import places, wait_position
 from kit.files import directory_in, read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, check, put_map, read_json, status, tool, wait_for
 from kit.manual import blocks
-from kit.node_library import need_sqlite, plain_node
+from kit.node_library import plain_node
 from kit.nodes import wait_level
 
 # The steps that the page describes under "Errors".
@@ -187,7 +187,6 @@ def test_node_flag_service_starts_from_its_file_without_the_cluster(sandbox):
 
 def test_node_example_starts_from_a_checkpoint(sandbox):
     examples = Examples(sandbox)
-    need_sqlite()
     examples.set_lamps({"lamp/1": "on", "lamp/2": "on"})
     examples.set_lamps({"lamp/1": None})
     Maker(sandbox, [examples.node], "maker", directory_in(sandbox, "store")).must("checkpoint_listed")

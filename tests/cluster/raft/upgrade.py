@@ -155,7 +155,7 @@ def test_a_program_written_for_the_older_library_builds_and_runs(sandbox, releas
     cluster, _ = cluster_and_leader(sandbox, count=1)
     program = os.path.join(sandbox.dir, "load")
     libraries = ["-lczmq", "-lzmq", "-lsodium", "-lsqlite3", "-lm"]
-    subprocess.run(["gcc", "-std=gnu17", "-D_GNU_SOURCE", "-I", ROOT, "-pthread", "-o", program,
+    subprocess.run(["gcc", "-std=gnu23", "-D_GNU_SOURCE", "-I", ROOT, "-pthread", "-o", program,
                     os.path.join(release, "tests", "cluster", "kit/load.c" if LEVELS[release] > 5 else "load.c"),
                     os.path.join(ROOT, "build", "plain", "libinternal.a"), *libraries], check=True)
     today, harness.LOAD = harness.LOAD, program
