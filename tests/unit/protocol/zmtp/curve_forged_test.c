@@ -85,7 +85,7 @@ static enum err try_claim_at(const struct curve *server, const struct handshake 
 {
     uint8_t plain[CURVE_COMMAND_MAX + 1000] = {0}, vouch[64],
                                       command[CURVE_COMMAND_MAX + 2000] = "\x08INITIATE";
-    uint8_t vouch_nonce[24] = "VOUCH---0123456789abcdef", nonce[24];
+    uint8_t vouch_nonce[] = "VOUCH---0123456789abcdef", nonce[24];
     memcpy(plain, claim->key, KEY_SIZE);
     memcpy(plain + 32, vouch_nonce + 8, 16);
     memcpy(vouch, claim->vouched_key, KEY_SIZE);

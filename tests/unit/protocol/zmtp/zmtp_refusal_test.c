@@ -177,17 +177,17 @@ static enum err try_early(bool secure, uint8_t flags, struct span body)
 
 TEST(data_before_the_handshake_is_over_is_refused)
 {
-    static const char ready[28] = "\5READY\xbSocket-Type\0\0\0\6DEALER";
+    static const char ready[] = "\5READY\xbSocket-Type\0\0\0\6DEALER";
     for (int secure = 0; secure < 2; secure++) {
         CHECK(try_early(secure, 0, SPAN_TEXT("hello")) == ERR_BAD_MESSAGE);
         CHECK(try_early(secure, MORE, SPAN_TEXT("hello")) == ERR_BAD_MESSAGE);
-        CHECK(try_early(secure, 0, SPAN(ready, sizeof ready)) == ERR_BAD_MESSAGE);
+        CHECK(try_early(secure, 0, SPAN(ready, sizeof ready - 1)) == ERR_BAD_MESSAGE);
         CHECK(try_early(secure, COMMAND, SPAN("\4PING\0\0", 7)) == ERR_BAD_MESSAGE);
         CHECK(try_early(secure, COMMAND, SPAN_TEXT("\5ERROR\3why")) == ERR_BAD_MESSAGE);
         CHECK(try_early(secure, COMMAND, SPAN("", 0)) == ERR_BAD_MESSAGE);
         CHECK(try_early(secure, COMMAND, SPAN_TEXT("\xffREADY")) == ERR_BAD_MESSAGE);
     }
-    CHECK(try_early(true, COMMAND, SPAN(ready, sizeof ready)) == ERR_BAD_MESSAGE);
+    CHECK(try_early(true, COMMAND, SPAN(ready, sizeof ready - 1)) == ERR_BAD_MESSAGE);
 }
 
 /* All is as in a READY, but it is none. */
