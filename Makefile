@@ -101,7 +101,7 @@ $(addprefix $(OUT)/bin/changeagent-,api consensus storage): $(OUT)/cmd/cached_pi
 # The client library and the static program need only some of the libraries.
 NEEDED_pic    := libczmq libzmq msgpack-c libsodium libxxhash libzstd sqlite3 libcurl
 NEEDED_static := $(NEEDED_pic)
-$(OUT)/libraries-found:
+$(OUT)/libraries-found: scripts/libraries scripts/check-compiler
 	@$(LIBRARIES) check $(NEEDED_$(VARIANT))
 	@mkdir -p $(@D) && touch $@
 

@@ -28,7 +28,7 @@ FLEET_CONTROLS := $(addprefix $(OUT)/tests/bench/,fleet_etcd_watchers fleet_ngin
 $(FLEET_CONTROLS): $(OUT)/tests/bench/fleet_tls.o
 $(FLEET_CONTROLS): private LIBS += -lnghttp2 -lssl -lcrypto
 
-$(OUT)/tests/bench/fleet_clock.so: tests/bench/fleet_clock.c
+$(OUT)/tests/bench/fleet_clock.so: tests/bench/fleet_clock.c | $(OUT)/libraries-found
 	@mkdir -p $(@D)
 	$(CC) -std=gnu23 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
 

@@ -3,7 +3,7 @@
 $(OUT)/tests/fleet/scheduler: $(OUT)/tests/fleet/clock/scheduler.o
 	$(LINK) $^ -o $@
 
-$(OUT)/tests/fleet/preload.so: tests/fleet/clock/preload.c tests/fleet/clock/shared_clock.h
+$(OUT)/tests/fleet/preload.so: tests/fleet/clock/preload.c tests/fleet/clock/shared_clock.h | $(OUT)/libraries-found
 	@mkdir -p $(@D)
 	$(CC) -std=gnu23 -I. -D_GNU_SOURCE -U_FORTIFY_SOURCE -O2 -Wall $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
 

@@ -21,7 +21,7 @@ powercut-storage: rig-build
 	@$(call RIGS,rig) /usr/bin/python3 tests/rigs/powercut.py storage --cuts $(or $(CUTS),3000) $(if $(SEED),--seed $(SEED))
 powercut-quick: rig-programs
 	@$(call RIGS,plain) /usr/bin/python3 tests/rigs/powercut.py quick
-$(OUT)/tests/rigs/shim.so: tests/rigs/shim.c
+$(OUT)/tests/rigs/shim.so: tests/rigs/shim.c | $(OUT)/libraries-found
 	@mkdir -p $(@D)
 	$(CC) -std=gnu23 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -U_FORTIFY_SOURCE -fPIC -shared $< -o $@
 
