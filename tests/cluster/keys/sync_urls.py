@@ -43,8 +43,9 @@ class Application(http.server.ThreadingHTTPServer):
 
 
 def make_root(root):
-    """Like the image, it has only the program and its libraries."""
-    for path in re.findall(r"/\S+", execute("ldd", CHANGEAGENT, code=None).stdout):
+    """Like the image, it has only the program and its libraries. The loader needs its cache to find those that are
+    outside its default directories."""
+    for path in ["/etc/ld.so.cache", *re.findall(r"/\S+", execute("ldd", CHANGEAGENT, code=None).stdout)]:
         (root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, root / path[1:])
     (root / "srv").mkdir(parents=True)
