@@ -35,7 +35,8 @@ endif
 FORTIFY     := $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 FLAGS_plain := -O3 -g $(FORTIFY) -fstack-protector-strong -fPIE
 FLAGS_long  := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
-FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8
+# Detecting the use of a stack frame after its function has returned takes half as long again, so only `long` does it.
+FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8 --param=asan-use-after-return=0
 FLAGS_tsan  := -O1 -g1 -fsanitize=thread -fno-omit-frame-pointer
 FLAGS_fuzz  := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
 FLAGS_cov   := -O0 --coverage
