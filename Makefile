@@ -36,7 +36,7 @@ FORTIFY     := $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORT
 FLAGS_plain := -O3 -g $(FORTIFY) -fstack-protector-strong -fPIE
 FLAGS_long  := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 # Detecting the use of a stack frame after its function has returned takes half as long again, so only `long` does it.
-FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8 --param=asan-use-after-return=0
+FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8 $(if $(findstring clang,$(CC)),,--param=asan-use-after-return=0)
 FLAGS_tsan  := -O1 -g1 -fsanitize=thread -fno-omit-frame-pointer
 FLAGS_fuzz  := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
 FLAGS_cov   := -O0 --coverage
