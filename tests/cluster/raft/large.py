@@ -93,8 +93,9 @@ def check_same(leader, node, history):
 def empty_node_comes(sandbox, size, megabytes):
     """A cluster of three with so much in it, and a fourth node beside writes. Gives the nodes, and what was seen."""
     cluster = sandbox.cluster()
-    leader, members = wait_leader(cluster.nodes), list(cluster.nodes)
-    fill(leader, megabytes, size)
+    members = list(cluster.nodes)
+    fill(wait_leader(members), megabytes, size)
+    leader = wait_leader(members)  # on a slow disk, filling can cause an election
     load = sandbox.load(members, clients=2, rate=20)
     quiet = [p99_ms(leader) for _ in range(QUIET_WINDOWS)]
     empty, busy = add_node(cluster), []
