@@ -54,6 +54,7 @@ VALUES = {"ID": "1", "MS": "20", "N": "3", "S": "2", "BYTES": "9", "0|1": "1", "
 VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --file": "NEW", "import --tag": "more",
              "list --wait": "20ms", "node ready --wait": "20ms", "node catchup --wait": "20ms",
              "bench --rate": "4", "bench --pids": "1", "bench --warm": "1"}
+WRITERS = "put", "delete", "import", "bench", "cluster erase-history --set-boundary"
 # These need more than a node. Their own tests show what they do.
 ELSEWHERE = ("member --block", "member --wait", "node backup --wait", "delete --key",
              "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest", "list --oldest",
@@ -199,7 +200,7 @@ def test_each_flag_of_each_verb_has_an_effect_or_is_refused(sandbox):
     check(len(more) > 90, "only %d flags" % len(more))
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
         for writes in (False, True):  # these at the end, as they change what the others read
-            names = [name for name in more if (plain[name][0] in ("put", "delete", "import", "bench")) == writes]
+            names = [name for name in more if (plain[name][0] in WRITERS or name in WRITERS) == writes]
             commands = sorted({plain[name] for name in names})
             runs = list(pool.map(runner.run, 2 * commands + [more[name] for name in names]))
             first, second = dict(zip(commands, runs)), dict(zip(commands, runs[len(commands):]))
