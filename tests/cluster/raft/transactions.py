@@ -12,6 +12,7 @@ from kit.files import read_text
 from kit.harness import (PATIENCE_S, ROOT, ask, ask_until, check, context, dump, has_long_form, run_tool, tool,
                          wait_for, wait_leader)
 from kit.nodes import cluster_and_leader, level_2, now_at, wait_caught_up
+from kit.stalls import Disturbed, repeated_if_disturbed
 
 
 class Write:
@@ -226,7 +227,9 @@ def test_a_deadline_holds_while_leaders_die(sandbox):
     sandbox.say("%d of %d done" % (codes.count(0), len(codes)))
 
 
+@repeated_if_disturbed
 def test_disks_that_hang_end_a_write_at_its_deadline(sandbox):
+    """The deadline is in log time, and the api's estimate of that lags for as long as the api was stalled."""
     cluster, leader = cluster_and_leader(sandbox)
     paused = [node.processes()["storage"] for node in cluster.nodes if node is not leader]
     for process in paused:
@@ -238,7 +241,9 @@ def test_disks_that_hang_end_a_write_at_its_deadline(sandbox):
     finally:
         for process in paused:
             tool.send_signal(process, signal.SIGCONT)
-    check(code == 4 and took >= 0.3, "exit code %d after %.1f s: %s" % (code, took, err))
+    check(code == 4, "exit code %d after %.1f s: %s" % (code, took, err))
+    if took < 0.3:
+        raise Disturbed("the write was aborted after only %.3f s" % took)
     name = err.split("changeagent write outcome ")[1].split()[0]
     for node in cluster.nodes:
         wait_for("the abort record", lambda node=node: run_tool(node, "write", "outcome", name)[0] == 4)
