@@ -128,7 +128,8 @@ def test_random_histories_agree_with_the_model(sandbox):
     cluster, model, rng = sandbox.cluster(1), Model(), random.Random(seed)
     node, watchers = wait_level(wait_leader(cluster.nodes)), [Watcher("a", limit=2), Watcher("")]
     for _ in range(25):
-        write_some(node, model, rng, rng.choice([5, 150]), rng.sample(KEYS, rng.choice([2, 8, 30])))
+        # After fewer than 10 puts, a trim might remove so few changes that the node does not make it.
+        write_some(node, model, rng, rng.choice([10, 150]), rng.sample(KEYS, rng.choice([2, 8, 30])))
         if rng.random() < 0.5:
             trim(node, len(model.changes) - rng.choice(model.put_ends[-8:-1]))
         if rng.random() < 0.3:
