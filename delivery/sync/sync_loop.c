@@ -548,6 +548,7 @@ int sync_loop_run(const struct sync_options *options)
                                       .open = {.state = RETRY_WANTED, .due_ms = now_ms}}};
     if (options->once && options->timeout_ms > 0)
         loop.feed.give_up_ms = now_ms + min_u64(options->timeout_ms, UINT32_MAX);
+    home_begin(options->ca); /* hooks and the keepalive thread poll before a watch is open */
     trial_open(&loop.trial, &(struct trial_options){.ca = options->ca,
                                                     .watch = &options->watch,
                                                     .copy = &loop.feed.copy,

@@ -39,11 +39,7 @@ struct home {
     uint64_t due_ms; /* when home_tick must be called next */
 };
 
-/* Switches the handle to using one node at a time. Does nothing if the handle has already been used
- * for anything other than a watch. */
-void home_begin(struct ca *ca);
-
-/* Leaves the single-node mode, and connects to all nodes. */
+/* Leaves the single-node mode (see home_begin in client/private.h), and connects to all nodes. */
 void home_end(struct ca *ca);
 
 /* Opens and closes connections, and chooses the current endpoint. Call it after each tick of the

@@ -11,6 +11,7 @@ from kit.buffering_proxy import BufferingProxy
 from kit.commands import cli, endpoints_of
 from kit.connections import LongPolls, begin_at, connections_of, port_of
 from kit.credentials import Authority
+from kit.files import write_files
 from kit.gate import Gate
 from kit.harness import ROOT, Sandbox, check, long_only, tool, wait_for
 from kit.nodes import Paused, cluster_and_leader, one_node, wait_level
@@ -40,12 +41,16 @@ def node_of(machine: Machine, nodes: list[tool.Node]) -> tool.Node:
 
 
 def test_sync_with_two_consumers_makes_one_handshake(sandbox: Sandbox) -> None:
-    """`sync` rightly tries the other endpoints if the node stalls for half a second, so the best start counts."""
+    """`sync` rightly tries the other endpoints if the node stalls for half a second, so the best start counts.
+    It first has to remove an old version, which takes long enough for its handle to connect."""
     def count_handshakes(name: str) -> int:
         node = one_node(sandbox)
         proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(3)]
-        machine = start_machine(sandbox, node, ",".join(proxy.endpoint for proxy in proxies), name).start()
-        machine.check_reloads("v1")
+        machine = start_machine(sandbox, node, ",".join(proxy.endpoint for proxy in proxies), name)
+        old = write_files(machine.home / ".live.sync/versions/old", {str(number): b"" for number in range(2000)})
+        os.utime(old, (0, 0))
+        machine.start().check_reloads("v1")
+        check(not old.exists(), "the old version is still there")
         machine.fleet.publish(version("v2"), "--wait-for", "edge.*")
         machine.end(signal.SIGKILL)
         return sum(proxy.connections for proxy in proxies)
