@@ -11,7 +11,7 @@ from kit.buffering_proxy import BufferingProxy
 from kit.commands import cli, endpoints_of
 from kit.connections import LongPolls, begin_at, connections_of, port_of
 from kit.credentials import Authority
-from kit.files import write_files
+from kit.files import text_of, write_files
 from kit.gate import Gate
 from kit.harness import ROOT, Sandbox, check, long_only, tool, wait_for
 from kit.nodes import Paused, cluster_and_leader, one_node, wait_level
@@ -20,6 +20,9 @@ from kit.slow_link import SlowLink
 from kit.stages import Fleet, Machine, staged, version
 
 SILENCE_S = 30  # after which a trial is reverted, and a machine is silent
+LONG_POLL_S = 5  # of a watch
+RETURN_S = 600  # the longest time between two visits to a preferred node
+STEP_S = 15  # by which the clock of sync jumps; with two long polls, it is less than SILENCE_S
 CLOCK = os.path.join(ROOT, "build/plain/tests/bench/fleet_clock.so")
 
 
@@ -184,22 +187,28 @@ def test_a_trial_continues_when_its_node_is_full(sandbox: Sandbox) -> None:
 
 @long_only
 def test_a_trial_continues_when_its_node_is_killed_and_when_sync_returns_to_it(sandbox: Sandbox) -> None:
-    """The clock of sync advances in steps that are shorter than the silence that ends a trial."""
+    """Only the clock of sync jumps, so sync is stopped before each jump until the node has answered its long polls.
+    They would otherwise time out, and sync would search for a node instead of visiting one."""
     trial, clock = Trial(sandbox), os.path.join(sandbox.dir, "clock")
+    machine = trial.machine
     with open(clock, "w+b", buffering=0) as file:
         file.write(struct.pack("q", 0))
-        trial.machine.environment = {"LD_PRELOAD": CLOCK, "CLOCK_FILE": clock}
+        machine.environment, machine.flags = {"LD_PRELOAD": CLOCK, "CLOCK_FILE": clock}, ["--verbose"]
         first = trial.start()
         first.kill()
         trial.check_undisturbed(first)
-        second = node_of(trial.machine, trial.nodes)
+        second = node_of(machine, trial.nodes)
         first.start()
-        for ahead_s in range(10, 2000, 10):
+        assert machine.process
+        log, move = machine.fleet.home / (machine.name + ".log"), "moving to " + first.places()["api"]
+        for ahead_s in range(STEP_S, 2 * RETURN_S, STEP_S):
+            machine.process.send_signal(signal.SIGSTOP)
+            time.sleep(LONG_POLL_S + 0.5)
             os.pwrite(file.fileno(), struct.pack("q", ahead_s), 0)
-            time.sleep(0.5)
+            machine.process.send_signal(signal.SIGCONT)
+            time.sleep(1)
             trial.state()
-            assert trial.machine.process
-            if [each.port for each in connections_of([trial.machine.process.pid])] == [port_of(first.places()["api"])]:
+            if move in text_of(log):
                 break
-    check(node_of(trial.machine, trial.nodes) is first, "it has not returned")
+    check(move in text_of(log) and node_of(machine, trial.nodes) is first, "it has not returned")
     trial.check_undisturbed(second)
