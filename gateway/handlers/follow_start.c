@@ -208,11 +208,14 @@ static bool begin_copy(struct start *start)
 /* ---- workers --------------------------------------------------------------------------------- */
 
 /* Clears the mark that a fork has left on the row, unless an earlier process of this name may have
- * seen a discarded change. `earlier` is the last change that it can have seen. */
+ * seen a discarded change. `earlier` is the last change that it can have seen. The proof of the id
+ * covers all changes up to the id, and may reach further than the fork, because it has a hash. */
 static bool prove_row(struct start *start, struct cursor earlier)
 {
+    const struct cursor *proven = &start->id.cursor;
+    bool is_covered = proven->history == start->head.history && earlier.id <= proven->id;
     memset(earlier.hash, 0, HASH_SIZE);
-    if (!check(start, fork_cross(start->ca, &earlier)))
+    if (!is_covered && !check(start, fork_cross(start->ca, &earlier)))
         return is_gone(start);
     start->row.is_before_fork = false;
     return store_position(start, start->row.position, true);

@@ -9,6 +9,7 @@ from kit.changes import write
 from kit.commands import CHANGEAGENT, execute
 from kit.consumers import incomplete_names, places, report
 from kit.credentials import patient_node, sign
+from kit.forks import force, two_sites
 from kit.gateway import Gateway, call, new_token, node_and_gateway, send, token_flags
 from kit.harness import Failed, check, status, wait_for
 from kit.issuer import Issuer
@@ -217,6 +218,21 @@ def test_follow_crosses_a_restore_only_without_a_loss(sandbox):
     check(restarted.ids() == [last] and "before a restore" in restarted.warnings[0], restarted.warnings)
     same(len(restarted.catch_up(gateway).warnings), 1)  # a new connection does not repeat it
     same([name for name in workers if "consumer_before_fork" in findings(node, name)], ["hasty", "stopped"])
+
+
+def test_the_hash_of_a_restarted_worker_clears_the_mark_of_a_fork(sandbox):
+    """A killed survivor may not know that its last changes are committed, so the id of the fork proves too little."""
+    old, new = two_sites(sandbox)
+    gateway = Gateway(sandbox, [old, new])
+    Follower("tag=a&consumer=worker").catch_up(gateway).acknowledge(gateway)
+    last = put(old, {"k": 1})
+    restarted = Follower("tag=a&consumer=worker").catch_up(gateway)
+    wait_for("the change at the replica", lambda: status(new)["last_id"] == last)
+    new.kill()
+    old.kill()
+    force(new)
+    same((restarted.catch_up(gateway).ids(), restarted.warnings), ([last], []))
+    check("consumer_before_fork" not in findings(new, "worker"), "doctor names it")
 
 
 def test_follow_without_a_name_writes_nothing_and_can_send_exact_bytes(sandbox):
