@@ -22,6 +22,7 @@ struct start {
     struct reader *reader;
     struct ca *ca;
     bool is_copy, is_named, has_id;
+    bool has_proof; /* the mark of a fork is to be removed from the worker's row */
     uint64_t filter;
     struct follow_id id;
     struct cursor head;
@@ -207,9 +208,9 @@ static bool begin_copy(struct start *start)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-/* Clears the mark that a fork has left on the row, unless an earlier process of this name may have
- * seen a discarded change. `earlier` is the last change that it can have seen. The proof of the id
- * covers all changes up to the id, and may reach further than the fork, because it has a hash. */
+/* Sets `has_proof`, unless an earlier process of this name may have seen a discarded change.
+ * `earlier` is the last change that it can have seen. The proof of the id covers all changes up to
+ * the id, and may reach further than the fork, because it has a hash. */
 static bool prove_row(struct start *start, struct cursor earlier)
 {
     const struct cursor *proven = &start->id.cursor;
@@ -218,7 +219,8 @@ static bool prove_row(struct start *start, struct cursor earlier)
     if (!is_covered && !check(start, fork_cross(start->ca, &earlier)))
         return is_gone(start);
     start->row.is_before_fork = false;
-    return store_position(start, start->row.position, true);
+    start->has_proof = true;
+    return true;
 }
 
 static bool resume_worker(struct start *start)
@@ -263,7 +265,9 @@ static bool begin_worker(struct start *start)
     if (!send_first_page(start, false)) /* another trim may have moved the oldest change */
         return wants_oldest && is_gone(start) && postpone(start);
     /* A trimmed position cannot be stored, and the page has proved that nothing was missed. */
-    return start->row.exists || store_position(start, max_u64(start->id.cursor.id, oldest), false);
+    uint64_t position = start->row.exists ? start->row.position : start->id.cursor.id;
+    return (start->row.exists && !start->has_proof) ||
+           store_position(start, max_u64(position, oldest), start->has_proof);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */

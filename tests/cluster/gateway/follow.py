@@ -235,6 +235,23 @@ def test_the_hash_of_a_restarted_worker_clears_the_mark_of_a_fork(sandbox):
     check("consumer_before_fork" not in findings(new, "worker"), "doctor names it")
 
 
+def test_a_worker_crosses_a_restore_although_its_stored_position_is_trimmed(sandbox):
+    node = ready_node(sandbox)
+    gateway = Gateway(sandbox, [node])
+    first = put(node, {"k": 1})
+    quiet, missing = Follower("tag=a&consumer=quiet"), Follower("tag=b&consumer=missing")
+    for worker in quiet, missing:
+        worker.catch_up(gateway).acknowledge(gateway)
+    trim_with_noise(node, put(node, {"k": 2}, tag="b"))
+    restore_in_place(sandbox, node, save(sandbox, node))
+    last = put(node, {"k": 3})
+    same((quiet.catch_up(gateway).ids(), quiet.warnings), ([first, last], []))
+    restarted = Follower("tag=a&consumer=quiet").catch_up(gateway)
+    same((restarted.ids(), restarted.warnings), ([last], []))
+    for worker in missing, Follower("tag=b&consumer=missing"):  # the failed start must not move the position
+        same(worker.fails(gateway, 410)["code"], "E_TRUNCATED")
+
+
 def test_follow_without_a_name_writes_nothing_and_can_send_exact_bytes(sandbox):
     node = ready_node(sandbox)
     gateway = Gateway(sandbox, [node])
