@@ -264,10 +264,13 @@ static bool begin_worker(struct start *start)
     warn_worker(start, knows_fork);
     if (!send_first_page(start, false)) /* another trim may have moved the oldest change */
         return wants_oldest && is_gone(start) && postpone(start);
-    /* A trimmed position cannot be stored, and the page has proved that nothing was missed. */
+    if (start->row.exists && !start->has_proof)
+        return true;
+    /* A trimmed position cannot be stored, and the page has proved that nothing was missed. If the
+     * log has changed since then, the page of the next attempt decides. */
     uint64_t position = start->row.exists ? start->row.position : start->id.cursor.id;
-    return (start->row.exists && !start->has_proof) ||
-           store_position(start, max_u64(position, oldest), start->has_proof);
+    return store_position(start, max_u64(position, oldest), start->has_proof) ||
+           (is_gone(start) && postpone(start));
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */

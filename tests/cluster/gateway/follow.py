@@ -10,6 +10,7 @@ from kit.commands import CHANGEAGENT, execute
 from kit.consumers import incomplete_names, places, report
 from kit.credentials import patient_node, sign
 from kit.forks import force, two_sites
+from kit.gate import Gate
 from kit.gateway import Gateway, call, new_token, node_and_gateway, send, token_flags
 from kit.harness import Failed, check, status, wait_for
 from kit.issuer import Issuer
@@ -250,6 +251,20 @@ def test_a_worker_crosses_a_restore_although_its_stored_position_is_trimmed(sand
     same((restarted.ids(), restarted.warnings), ([last], []))
     for worker in missing, Follower("tag=b&consumer=missing"):  # the failed start must not move the position
         same(worker.fails(gateway, 410)["code"], "E_TRUNCATED")
+
+
+def test_a_trim_during_the_start_of_a_worker_stops_it_only_if_it_has_missed_a_change(sandbox):
+    node = ready_node(sandbox)
+    put(node, {"k": 1}, tag="b")
+    trims = []
+
+    def trim_before_the_first_report():
+        if b"follows" in gate.pending and not trims:
+            trims.append(trim_with_noise(node, 1))
+    gate = Gate(node.places()["api"], trim_before_the_first_report)
+    gateway = Gateway(sandbox, [], api=gate.endpoint)
+    same((Follower("tag=a&consumer=quiet").catch_up(gateway).ids(), len(trims)), ([], 1))
+    same(Follower("tag=b&consumer=missing").fails(gateway, 410)["code"], "E_TRUNCATED")
 
 
 def test_follow_without_a_name_writes_nothing_and_can_send_exact_bytes(sandbox):
