@@ -189,7 +189,8 @@ def undone_failover(play: "Play") -> None:
     stop(play)
     play.note("the forced node is stopped")
     world.kill_node(world.nodes[0])
-    starts_early = play.random.random() < 0.4
+    # A pause of the consumer would not keep the gateway from reading the row before `node reinstate` has marked it.
+    starts_early = play.random.random() < 0.4 and not play.uses_follow_route
     if starts_early:
         play.note("the consumer starts at the retired site, and is paused")
         reader.spawn()

@@ -27,6 +27,7 @@ class Play:
         self.random = random.Random("play %d" % scenario.seed)
         self.consumer = choices.CONSUMERS[chosen["consumer"]]
         self.is_gateway_copy = chosen["consumer"] == "gateway copy"
+        self.uses_follow_route = chosen["consumer"] in choices.FOLLOW
         self.filter_name, self.grant = chosen["filter"], FIRST_GRANT
         self.credentials = CREDENTIALS[chosen["credentials"]]
         self.matches = self.selection(self.filter_name, self.grant)
