@@ -4,7 +4,6 @@ import resource
 
 import msgpack
 import zmq
-from kit.changes import write
 from kit.clocks import set_clock
 from kit.commands import cli
 from kit.credentials import Client, sign, start_keyed_nodes
@@ -45,7 +44,10 @@ def start(sandbox, *flags):
 
 
 def tagged(node, tag, data="x"):
-    return write(node, {"tags": [tag], "data": data})
+    """Sends the same put again if the node asks for that, as it does after a stall."""
+    api, body = node.places()["api"], msgpack.packb({"changes": [{"tags": [tag], "data": data}]})
+    born = ask_until(api, "hello", "hello_is")["born"]
+    return ask_until(api, "put", "put_done", born=born, body=body, txid=os.urandom(16), attempt=1)["last_id"]
 
 
 def test_a_tenant_subscribes_to_its_whole_tags_once_it_has_said_hello(sandbox):
