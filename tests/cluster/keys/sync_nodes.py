@@ -14,15 +14,14 @@ from kit.credentials import Authority
 from kit.files import text_of, write_files
 from kit.gate import Gate
 from kit.harness import ROOT, Sandbox, check, long_only, tool, wait_for
-from kit.nodes import Paused, cluster_and_leader, one_node, wait_level
+from kit.nodes import Paused, cluster_and_leader, counter, one_node, wait_level
 from kit.releases import LEVEL
 from kit.slow_link import SlowLink
 from kit.stages import Fleet, Machine, staged, version
 
 SILENCE_S = 30  # after which a trial is reverted, and a machine is silent
-LONG_POLL_S = 5  # of a watch
 RETURN_S = 600  # the longest time between two visits to a preferred node
-STEP_S = 15  # by which the clock of sync jumps; with two long polls, it is less than SILENCE_S
+STEP_S = 15  # by which the clock of sync jumps; with two long polls of 5 s, it is less than SILENCE_S
 CLOCK = os.path.join(ROOT, "build/plain/tests/bench/fleet_clock.so")
 
 
@@ -151,6 +150,10 @@ class Trial:
         self.machine.check_reloads("v1", "v2")
         return str(state)
 
+    def waiting_reads(self) -> int:
+        """The most at one node, without the request for its status. sync has two; another client may have one."""
+        return max(counter(node, "api", "waiting_reads") for node in self.nodes) - 1
+
     def check_undisturbed(self, left: tool.Node, step: Callable[[], object] = lambda: None) -> None:
         """The machine may come back, if another node is slow and the one that it left serves it again."""
         assert self.machine.process
@@ -203,10 +206,11 @@ def test_a_trial_continues_when_its_node_is_killed_and_when_sync_returns_to_it(s
         log, move = machine.fleet.home / (machine.name + ".log"), "moving to " + first.places()["api"]
         for ahead_s in range(STEP_S, 2 * RETURN_S, STEP_S):
             machine.process.send_signal(signal.SIGSTOP)
-            time.sleep(LONG_POLL_S + 0.5)
+            wait_for("the end of its long polls", lambda: trial.waiting_reads() == 0, every=0.2)
             os.pwrite(file.fileno(), struct.pack("q", ahead_s), 0)
             machine.process.send_signal(signal.SIGCONT)
-            time.sleep(1)
+            wait_for("new long polls", lambda: trial.waiting_reads() >= 2, every=0.2)
+            node_of(machine, trial.nodes)  # a visit has ended
             trial.state()
             if move in text_of(log):
                 break
