@@ -6,7 +6,7 @@ import msgpack
 import zmq
 from kit.clocks import set_clock
 from kit.commands import cli
-from kit.credentials import Client, sign, start_keyed_nodes
+from kit.credentials import Patient, sign, start_keyed_nodes
 from kit.harness import ask_until, check, context, status, wait_for, wait_leader
 from kit.shell import same
 from kit.slow_fleet import API_MB_MAX, api_peak_mb
@@ -169,7 +169,7 @@ def test_a_thousand_subscribers_that_never_read_take_bounded_memory(sandbox):
     for size in [50000] * 20 + [1000000] * 5:
         last = tagged(node, "acme", bytes(size))
     reader.expect("event", id=tagged(node, "other", bytes(1000000)))
-    same(len(Client(node.keyed, "acme").ask("list", since=last - 1)["changes"]), 1)
+    same(len(Patient(node.keyed, "acme").ask("list", since=last - 1)["changes"]), 1)
     wait_for("a progress that reveals the gap", lambda: stuck[0].next("event")["prev"] == last)
     sandbox.say("the api has used %d MB" % api_peak_mb(node))
     check(api_peak_mb(node) < API_MB_MAX, "that is too much")
