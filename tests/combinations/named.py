@@ -51,6 +51,9 @@ class Named:
             self.doubt = Doubt.POSSIBLE if reader.process else Doubt.CERTAIN
         if reader.process and not had_started:
             self.may_warn = self.oracle.may_reset = True
+            # It may read its row only after the fork, which can have undone a move of its position.
+            start = reader.position_in_options()[0] if self.surviving_position is None else self.surviving_position
+            self.oracle.low = min(self.oracle.low, start)
 
     def on_reinstatement(self):
         """The consumer is stopped, and its row is again the one that the old site has."""
