@@ -192,16 +192,14 @@ struct ca_expect {
 /* All zero: as without options. */
 struct ca_put_options {
     const struct ca_expect *expect; /* all of them must hold */
-    uint32_t expect_count;          /* at most 1024; 64 below feature level 8 */
+    uint32_t expect_count;          /* at most 1024 */
     uint32_t deadline_ms; /* done within this time, or never; below the time-out, at most 60000 */
     enum ca_ack ack;
 };
 
 /* As ca_put, or with `write` as ca_put_named. `options` may be NULL. CA_CONFLICT: see error.unmet.
  * CA_TIMEOUT with E_ABORTED: the deadline has passed, and the write will not be done. CA_OPEN:
- * nobody could say so within 1.5 s after it (3.5 s with CA_ACK_ALL); ask with ca_outcome.
- * CA_REFUSED with E_UNSUPPORTED: not before all servers of the cluster know conditions and
- * deadlines. */
+ * nobody could say so within 1.5 s after it (3.5 s with CA_ACK_ALL); ask with ca_outcome. */
 enum ca_code ca_put_with(struct ca *ca, const struct ca_write *write,
                          const struct ca_put_options *options, const struct ca_change *changes,
                          size_t count, struct ca_result *result);
@@ -218,14 +216,14 @@ struct ca_key_options {
      * they are written again. Every change needs a key. 0: they do not expire. */
     uint64_t ttl_s;
     /* These count as conditions after those in ca_put_options, for error.unmet and for its limit.
-     * At most 128. Below feature level 6, the prefixes may contain at most 20000 keys (E_LIMIT). */
+     * At most 128. */
     const struct ca_expect_prefix *expect;
     uint32_t expect_count;
     char spare[CA_SPARE];
 };
 
 /* Like ca_put_with, with a TTL or conditions on prefixes. `write`, `options` and `key_options` may
- * be NULL. Returns CA_REFUSED with E_UNSUPPORTED if a server of the cluster is too old for them. */
+ * be NULL. */
 enum ca_code ca_put_keys(struct ca *ca, const struct ca_write *write,
                          const struct ca_put_options *options,
                          const struct ca_key_options *key_options, const struct ca_change *changes,
@@ -235,7 +233,7 @@ enum ca_code ca_put_keys(struct ca *ca, const struct ca_write *write,
  * `cursors` has an item for each condition, first those of `options`. Unless an item is NULL, it
  * takes the place of the condition's id, and the condition fails if the log no longer contains that
  * position. Cursors come from ca_page_cursor, ca_head, a watch or a result. Returns CA_USAGE for a
- * text that is no cursor, and CA_REFUSED with E_UNSUPPORTED below feature level 8. */
+ * text that is no cursor. */
 enum ca_code ca_put_cursors(struct ca *ca, const struct ca_write *write,
                             const struct ca_put_options *options,
                             const struct ca_key_options *key_options, const char *const *cursors,
@@ -384,8 +382,7 @@ struct ca_key_filter {
     const char *prefix; /* changes of keys that begin with this text */
 };
 
-/* Like ca_list and ca_count, for the changes that also match `filter`, which may be NULL. They
- * return CA_REFUSED with E_UNSUPPORTED if all nodes are too old to filter by key. */
+/* Like ca_list and ca_count, for the changes that also match `filter`, which may be NULL. */
 enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
                           const struct ca_key_filter *filter, struct ca_page **page);
 enum ca_code ca_count_keys(struct ca *ca, const struct ca_query *query,
@@ -395,7 +392,7 @@ enum ca_code ca_count_keys(struct ca *ca, const struct ca_query *query,
  * were trimmed. The query needs `tags`, unless a tenant's certificate supplies them, and takes no
  * times, no waiting and no backward paging. A key that is written while you read the pages can
  * appear again. Pages stay empty while the node builds its index, and the call then pauses briefly.
- * Returns CA_REFUSED with E_UNSUPPORTED if all nodes are too old. */
+ */
 enum ca_code ca_list_current(struct ca *ca, const struct ca_query *query, struct ca_page **page);
 
 struct ca_page_info {
@@ -438,7 +435,7 @@ struct ca_status {
     uint64_t term, commit_index, applied_index, last_index, first_id, last_id, outcome_floor;
     void *processes; /* counters, a msgpack map process -> counter -> number; or NULL */
     size_t processes_size;
-    uint64_t contact_ms; /* since its last contact with a leader; 0: it has one, or is too old */
+    uint64_t contact_ms; /* since its last contact with a leader; 0: it has one */
     char spare[CA_SPARE - 8];
 };
 
@@ -447,8 +444,6 @@ enum ca_code ca_status(struct ca *ca, int slot, struct ca_status *status);
 void ca_status_close(struct ca_status *status);
 
 /* ---- reading the past ------------------------------------------------------------------- */
-
-/* These functions return CA_REFUSED with E_UNSUPPORTED if all nodes are too old for them. */
 
 struct ca_history {
     const char *key;
@@ -523,8 +518,7 @@ enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *optio
                             struct ca_follow **follow);
 
 /* The same for the changes that also match `filter`, which may be NULL. With a key or a prefix, the
- * follower uses long polls instead of the live stream. It ends with E_UNSUPPORTED if all nodes are
- * too old to filter by key. */
+ * follower uses long polls instead of the live stream. */
 enum ca_code ca_follow_open_keys(struct ca *ca, const struct ca_follow_options *options,
                                  const struct ca_key_filter *filter, struct ca_follow **follow);
 
@@ -574,7 +568,7 @@ struct ca_watch_options {
      * watch still starts at `cursor`, not at the reported position. */
     const char *consumer;
     uint32_t hold_s; /* of a consumer, as in struct ca_follow_options */
-    /* The next two need feature level 7, and have no effect below it. The name disappears this long
+    /* The name disappears this long
      * after its last report: 3 s to 30 days, or 0 for never. The library reports three times as
      * often, while ca_watch_next or ca_watch_flush runs. */
     uint32_t expire_s;
@@ -632,7 +626,7 @@ void ca_watch_ack(struct ca_watch *watch);
 void ca_watch_fail(struct ca_watch *watch, const char *reason);
 
 /* Like ca_watch_fail, if the state at `live_id` is in place but has not taken effect, such as files
- * whose reload has failed. The id is reported from feature level 7 on; 0 means none. */
+ * whose reload has failed. 0 means none. */
 void ca_watch_fail_live(struct ca_watch *watch, const char *reason, uint64_t live_id);
 
 enum ca_report_flag {
@@ -648,14 +642,14 @@ enum ca_report_flag {
 
 /* Replaces the flags and the detail, which may be NULL and is cut to 200 bytes. Does not wait. A
  * change is reported like an ack, and together with an ack or failure that follows before the next
- * poll. Below feature level 9, reports are sent without the status.
+ * poll.
  *
  * The nodes hear from a watch with a `consumer` as long as the program calls ca_poll or another
  * function that polls. After 30 s without such a call, it counts as silent. */
 void ca_watch_set_status(struct ca_watch *watch, uint64_t flags, const char *detail);
 
 /* Waits until the last report is stored; ca_watch_close does not. Returns CA_TIMEOUT, or CA_REFUSED
- * with E_DENIED, E_LIMIT, E_HISTORY or E_UNSUPPORTED (the cluster is below feature level 5). */
+ * with E_DENIED, E_LIMIT or E_HISTORY. */
 enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms);
 
 /* Removes the name of the consumer, so that rollouts no longer wait for it. The watch sends no more

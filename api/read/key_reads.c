@@ -293,8 +293,7 @@ static void answer_too_early(struct api *api, const struct message_past_read *re
     out->failed.remedy = SPAN_TEXT("choose a later point, or restore a backup for an earlier one");
 }
 
-/* Builds the reply to a head request that searches for the newest change of a key or prefix.
- * `searched` is false if storage runs an older release, which does not search. */
+/* Builds the reply to a head request that searches for the newest change of a key or prefix. */
 static void answer_search(struct api *api, const struct message_past_read *read, uint64_t cpu_us,
                           struct message *out)
 {

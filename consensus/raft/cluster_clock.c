@@ -10,7 +10,7 @@ static const uint64_t SLOWER = 20;
 
 void cluster_clock_on_peer_time(const struct raft *raft, struct peer *peer, uint64_t wall_ns)
 {
-    if (wall_ns == 0) /* votes of earlier releases do not carry it */
+    if (wall_ns == 0) /* the votes of a peer that must be upgraded lack it */
         return;
     peer->wall_ns = wall_ns;
     peer->wall_ms = raft->now_ms;

@@ -2,9 +2,7 @@
  *
  * A machine NAME sends the flags in the reports of its consumer NAME.release. The report's detail
  * begins with the id of the release to which the flags refer, optionally followed by a space and a
- * reason. A report without flags keeps the meaning that it has for older publishers, which do not
- * know the flags (see release_plan.h). Releases are therefore also safe on a cluster that cannot
- * store flags. */
+ * reason. */
 #ifndef DELIVERY_FORMAT_RELEASE_ANSWER_H
 #define DELIVERY_FORMAT_RELEASE_ANSWER_H
 

@@ -75,7 +75,7 @@ enum release_cause {
 enum release_survey { RELEASE_SURVEY_NONE, RELEASE_SURVEY_OPEN, RELEASE_SURVEY_DONE };
 
 /* Identifies a state of a prefix. Every key counts, including keys with a TTL. Any write changes
- * `keys` or `highest_id`; older versions of changeagent compare only these two numbers. */
+ * `keys` or `highest_id`. A plan that 0.4.0 has stored has no digest. */
 struct release_fingerprint {
     uint64_t keys, highest_id;
     bool has_digest;
@@ -126,8 +126,7 @@ struct release_plan {
     uint64_t bake_s, wait_s, expire_s, expect, tolerate_percent;
     bool no_promote, is_large;
 
-    /* Older publishers do not know the fields in this group, and drop them when they rewrite the
-     * plan. */
+    /* A plan that 0.4.0 has stored lacks the fields in this group. */
     char message[RELEASE_MESSAGE_SIZE], writer[RELEASE_WRITER_SIZE]; /* UTF-8; may be empty */
     /* Machines admitted per round, as a count or a percentage. 0 admits a whole stage in one
      * round. */
@@ -136,8 +135,7 @@ struct release_plan {
     /* True if `machines` lists every ready machine, and the assignment of machines to stages may
      * still change. */
     bool is_ordered;
-    /* The plan asks machines for the flags of release_answer.h. Cleared after a roll call in which
-     * no machine reported any flag. */
+    /* The plan asks machines for the flags of release_answer.h. */
     bool asks;
     enum release_survey survey;
     uint32_t approved; /* number of the last approved `approve` stage, or 0 */

@@ -107,8 +107,7 @@ static void find_version(struct search *search, uint64_t position)
 
 /* Returns the id of the release that a machine runs. The id in the report of the machine's
  * NAME.release consumer is preferred, because a dead machine may run an older release than the
- * stored release plan describes. If the cluster's feature level is below 9, the report has no id,
- * so the plan's id is used. */
+ * stored release plan describes. If the report has no id, the plan's id is used. */
 static const char *find_release(struct search *search, const char *name)
 {
     SCOPED(release) release = {0};

@@ -30,10 +30,6 @@ void plan_reader_close(struct plan_reader *reader);
  * do. */
 MUST_USE enum err plan_reader_fix_point(struct plan_reader *reader);
 
-/* Returns the history id to include in the conditions of the plan's put, or 0 if the cluster does
- * not support history ids in conditions. */
-uint64_t plan_reader_history(const struct plan_reader *reader);
-
 /* Returns true if all reads so far are known to have seen the keys at the same log position. */
 bool plan_reader_saw_one_state(const struct plan_reader *reader);
 

@@ -101,7 +101,7 @@ static enum err add_change(struct encoder *encoder, const struct change *change,
 }
 
 /* Writes the put body. If a change has a TTL, the body requires the cluster feature level
- * CHANGE_LEVEL_KEYS, so that an older cluster rejects the put instead of ignoring the TTL. */
+ * CHANGE_LEVEL_KEYS, as in the libraries, because a retry must have the same body. */
 static void write_body(const struct encoder *encoder, struct bytes *body)
 {
     const struct change_terms terms = {.expect = encoder->options->expect,

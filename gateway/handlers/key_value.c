@@ -154,7 +154,7 @@ static bool reject_outdated(struct http_request *request, uint64_t current)
 
 /* Creates a key. If the key existed before and was private when it was deleted, the new value is
  * marked as private too. Finding this out requires a query of the key's history. A node may reject
- * the query, because the node runs an older version or the gateway lacks permission. The key is
+ * the query, because the gateway lacks permission. The key is
  * then treated as if it had not been private. */
 static bool create(struct http_request *request, struct reader *reader, struct ca *ca)
 {

@@ -19,9 +19,7 @@ static enum err read_history(const struct wire_value *value, uint64_t feature_le
                              uint64_t *history, const char **detail)
 {
     if (feature_level < CONDITIONS_LEVEL_CURSORS)
-        return fail(ERR_UNSUPPORTED, detail,
-                    "expect: a condition with a cursor needs cluster.feature_level 8; upgrade all "
-                    "servers to 0.5.0 or later, or give an id");
+        return fail(ERR_UNSUPPORTED, detail, "expect: a cursor needs feature level 8");
     if (value->kind != WIRE_TEXT || !cursor_parse_history(value->bytes, history) || *history == 0)
         return fail(ERR_BAD_REQUEST, detail,
                     "expect: history must be the 16 hexadecimal digits of a cursor");
@@ -41,9 +39,7 @@ static enum err read_field(struct span key, const struct wire_value *value, uint
         return read_history(value, feature_level, &condition->history, detail);
     bool is_prefix = span_is(key, "prefix");
     if (is_prefix && feature_level < CHANGE_LEVEL_KEYS)
-        return fail(ERR_UNSUPPORTED, detail,
-                    "expect: a condition on a prefix needs cluster.feature_level 4; upgrade all "
-                    "servers to 0.3.0 or later");
+        return fail(ERR_UNSUPPORTED, detail, "expect: a prefix needs feature level 4");
     if (!span_is(key, "key") && !span_is(key, "tag") && !is_prefix)
         return fail(ERR_UNSUPPORTED, detail,
                     "expect: a condition must have an id and one of key, tag or prefix");
@@ -88,9 +84,7 @@ enum err conditions_check(struct span expect, uint64_t feature_level, uint32_t *
     if (list.number > CONDITIONS_MAX)
         return fail(ERR_LIMIT, detail, "expect: at most 1024 conditions");
     if (list.number > CONDITIONS_ANY_LEVEL_MAX && feature_level < CONDITIONS_LEVEL_CURSORS)
-        return fail(ERR_LIMIT, detail,
-                    "expect: more than 64 conditions need cluster.feature_level 8; upgrade all "
-                    "servers to 0.5.0 or later, or use fewer keys at a time");
+        return fail(ERR_LIMIT, detail, "expect: over 64 conditions need feature level 8");
     for (uint64_t i = 0, prefix_count = 0; i < list.number; i++) {
         TRY(read_condition(&expect, feature_level, &condition, detail));
         prefix_count += condition.is_prefix;

@@ -40,7 +40,7 @@ bool terms_let_read(const struct terms *terms, const struct texts *tags);
 
 /* Returns true if the change may be written: the terms allow everything, or the change has a tag
  * and the terms cover its key and all of its tags. A deletion needs no tag, because it inherits
- * tags (inheritance.h); the caller checks that the feature level supports this. A deletion without
+ * tags (inheritance.h). A deletion without
  * tags must have no data, because the client could otherwise write data under inherited tags that
  * its terms do not cover. */
 bool terms_let_write(const struct terms *terms, const struct change *change);

@@ -157,10 +157,9 @@ static void on_unproven(void *owner, bool is_rejected)
 {
     struct peer_link_peer *peer = owner;
     bool is_usual = is_rejected && peer->dialer.unproven < REJECTIONS_TO_WARN;
-    const char *text = is_rejected
-                           ? "the server at this address does not list our key"
-                           : "the server at this address does not have the key that is listed for "
-                             "it here, or runs 0.2.0 or earlier and does not list our key";
+    const char *text =
+        is_rejected ? "the server at this address does not list our key"
+                    : "the server at this address does not have the key that is listed for it here";
     LOG_AT(
         is_usual ? LOG_INFO : LOG_WARN, "key_not_proven", kv_text("endpoint", peer->endpoint),
         kv_u64("times", peer->dialer.unproven), kv_text("text", text),

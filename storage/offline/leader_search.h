@@ -13,7 +13,7 @@ enum leader_answer {
     /* The member is unreachable, has no leader, or follows a different history of the log (as after
      * a restore). */
     LEADER_ANSWER_NO,
-    /* The member is running but does not reply, as is the case with earlier releases. */
+    /* The member is running but does not reply. */
     LEADER_ANSWER_SILENT,
     LEADER_ANSWER_YES,
 };

@@ -18,11 +18,12 @@ static inline void reply_hello(struct fake *fake, struct message *reply)
     reply->type = MESSAGE_HELLO_IS;
     reply->hello_is = (struct message_hello_is){
         .protocol = 1,
+        .version = SPAN_TEXT(atomic_load(&fake->older) ? "1.3.0" : "1.10.0"),
         .cluster = SPAN_TEXT(atomic_load(&fake->foreign) ? "ffffffffffffffffffffffffffffffff"
                                                          : "000102030405060708090a0b0c0d0e0f"),
         .history = SPAN_TEXT("00000000000000a1"),
         .born = 77,
-        .now = atomic_load(&fake->older) ? 0 : 1800000000000000000 + clock_now_ms() * 1000000,
+        .now = 1800000000000000000 + clock_now_ms() * 1000000,
         .stream = SPAN_TEXT(fake->stream_endpoint),
     };
     if (atomic_load(&fake->retired)) {

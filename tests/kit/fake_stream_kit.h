@@ -33,6 +33,7 @@ static inline void send_event(struct fake *fake, const char *topic, size_t size,
     message.event.id = id;
     message.event.prev = last_on(fake, topic, id - 1);
     message.event.ts = id;
+    message.event.history = SPAN_TEXT("00000000000000a1");
     message.event.tags = change.tags;
     message.event.data = change.data;
     message.event.hash = SPAN(stored->hash, 32);

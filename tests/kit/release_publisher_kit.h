@@ -10,7 +10,6 @@ enum { SLICES = 2 };
 
 struct publisher {
     bool is_running;
-    bool is_earlier; /* it reads only what an earlier publisher knows of a plan */
     uint64_t paused_ms;
     enum { READS_REPORTS, READS_FACTS, ACTS, WRITES_LARGE } phase;
     struct release_run run;
@@ -98,9 +97,7 @@ static inline void read_reports(struct publisher *publisher)
         snprintf(report->name, sizeof report->name, "%s", machine_names[i]);
         report->state = state;
         report->failure = row->has_failure ? "failed" : NULL;
-        report->answers = row->release == release_of(&publisher->run.plan) && !publisher->is_earlier
-                              ? row->flags
-                              : 0;
+        report->answers = row->release == release_of(&publisher->run.plan) ? row->flags : 0;
         report->is_silent = has_bit(world.unheard, i);
     }
 }
@@ -129,8 +126,7 @@ static inline const struct release_plan *read_plan(struct publisher *publisher)
 static inline void read_facts(struct publisher *publisher)
 {
     const struct state *state = head();
-    const struct release_plan *stored =
-        publisher->is_earlier ? as_earlier(state->plan) : read_plan(publisher);
+    const struct release_plan *stored = read_plan(publisher);
     const struct release_plan *subject =
         release_rules_subject(&publisher->run, stored, state->history);
     if (!publisher->run.has_joined && publisher->run.intent == RELEASE_INTENT_START)
@@ -189,7 +185,7 @@ static inline struct evidence weigh(const struct publisher *publisher)
             (release_plan_is_admitted(plan, machine_names[i]) || has_bit(release->tried, i)) &&
             !has_left && !is_unaffected;
         bool has_passed = is_admitted && publisher->acknowledged[i] == head()->plan_change;
-        require(!has_passed || !has_bit(release->unaffected, i) || has_bit(world.earlier, i),
+        require(!has_passed || !has_bit(release->unaffected, i),
                 "6: a machine passes a change that does not affect it");
         evidence.members += is_admitted;
         evidence.passed += has_passed;
@@ -293,9 +289,6 @@ static inline void check_call_has_ended(const struct publisher *publisher)
         bool is_kept = !release_rules_is_called(head()->plan, machine_names[i]);
         require(is_ready || is_kept || release_plan_find(plan, machine_names[i]) == NULL,
                 "2: a member was not ready");
-        require(plan->list_count == 0 || !has_bit(world.earlier, i) ||
-                    release_plan_find(plan, machine_names[i]) == NULL,
-                "2: a machine that cannot read its list is listed");
         ready += is_ready || is_kept;
     }
     for (size_t i = 0; i < publisher->facts.report_count && !is_late(publisher); i++) {
@@ -433,8 +426,7 @@ static inline void write_plan(const struct publisher *publisher)
 {
     const struct release_plan *plan = &publisher->action.plan;
     const struct release *release = &world.releases[release_of(plan)];
-    if (!publisher->is_earlier)
-        check_plan(publisher);
+    check_plan(publisher);
     struct state *state = put_begin();
     put_plan(state, plan);
     if (publisher->action.step == RELEASE_STEP_PROMOTE) {

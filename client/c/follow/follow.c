@@ -74,7 +74,7 @@ enum follow_verdict follow_on_event(struct follow *follow, uint32_t topic, uint6
 enum follow_verdict follow_on_progress(struct follow *follow, uint32_t topic, uint64_t head,
                                        uint64_t prev, uint64_t now_ms)
 {
-    bool first = !follow_has_joined(follow, topic);
+    bool first = (follow->joined & (uint64_t)1 << topic) == 0;
     follow->heard_ms = now_ms;
     if (follow->state == FOLLOW_TRUNCATED)
         return prove(follow, topic, head, prev);
@@ -125,11 +125,6 @@ bool follow_on_page_end(struct follow *follow, uint64_t scanned_to, bool at_end,
 bool follow_is_joined(const struct follow *follow)
 {
     return follow->joined == all_topics(follow);
-}
-
-bool follow_has_joined(const struct follow *follow, uint32_t topic)
-{
-    return (follow->joined & (uint64_t)1 << topic) != 0;
 }
 
 bool follow_is_silent(const struct follow *follow, uint64_t now_ms)

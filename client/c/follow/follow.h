@@ -79,6 +79,5 @@ bool follow_on_page_end(struct follow *follow, uint64_t scanned_to, bool at_end,
  * has no contact with a leader. */
 bool follow_is_silent(const struct follow *follow, uint64_t now_ms);
 bool follow_is_joined(const struct follow *follow); /* all topics */
-bool follow_has_joined(const struct follow *follow, uint32_t topic);
 
 #endif

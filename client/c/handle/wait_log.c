@@ -9,7 +9,7 @@ enum { WAIT_MS = 2000 };
 
 static void log_reason(struct ca *ca, enum err error)
 {
-    char text[2 * CLIENT_TEXT_MAX - 16] = "", foreign[NODE_LIST_FOREIGN_MAX];
+    char text[2 * CLIENT_TEXT_MAX - 16] = "", unused[NODE_LIST_UNUSED_MAX];
     size_t used = 0;
     if (error != ERR_NONE)
         used = (size_t)snprintf(text, sizeof text, "%s: %s", err_name(error),
@@ -20,10 +20,9 @@ static void log_reason(struct ca *ca, enum err error)
                                  ca->srv.endpoint, ca->srv.failure);
     for (uint32_t slot = 0; slot < ca->endpoints.count && used < sizeof text; slot++) {
         const struct node *node = &ca->nodes[slot];
-        const char *failure =
-            node->conn.refusals > 0 ? "the key is not accepted" : node->conn.failure;
-        if (ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
-            failure = node_list_describe_foreign(ca, slot, foreign);
+        const char *failure = node_list_describe_unused(ca, slot, unused);
+        if (failure == NULL)
+            failure = node->conn.refusals > 0 ? "the key is not accepted" : node->conn.failure;
         if (failure != NULL || (error == ERR_NONE && !ca->endpoints.at[slot].is_closed))
             used +=
                 (size_t)snprintf(text + used, sizeof text - used, "%s%s: %s", used > 0 ? "; " : "",

@@ -78,7 +78,7 @@ void home_close(struct ca *ca, uint32_t slot)
     fallback_restart(node, 0);
     node->denials = 0;
     node->distance_ms = MOTION_ROUND_TRIP_MAX_MS;
-    node->is_standby = node->has_watched = false;
+    node->is_standby = node->has_watched = node->is_too_old = false;
     endpoint->is_closed = true;
     ca->home.due_ms = ca->tick_due_ms = 0;
 }
@@ -112,7 +112,7 @@ static uint64_t patience_ms(const struct ca *ca, const struct conn *conn)
 static uint64_t patience_end_ms(const struct ca *ca, uint32_t slot)
 {
     const struct node *node = &ca->nodes[slot];
-    if (node->denials > 0 || ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
+    if (node->denials > 0 || node->is_too_old || ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
         return 0;
     uint64_t allowance_ms =
         max_u64(client_allowance_ms(node), client_allowance_ms(&ca->nodes[ca->endpoints.current]));

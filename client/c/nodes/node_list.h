@@ -31,10 +31,10 @@ void node_list_tick(struct ca *ca, uint64_t now_ms);
  * lookup that has failed. `only` selects one slot; CLIENT_ANY selects all. */
 void node_list_explain(const struct ca *ca, uint32_t only, char *text, size_t capacity);
 
-/* For an endpoint that belongs to another cluster, writes a message with both cluster ids into
- * `text`. Returns `text`. */
-enum { NODE_LIST_FOREIGN_MAX = 128 };
-const char *node_list_describe_foreign(const struct ca *ca, uint32_t slot,
-                                       char text[NODE_LIST_FOREIGN_MAX]);
+/* Returns why a node that replies is not used: it belongs to another cluster, or is too old.
+ * Returns NULL for any other node. The result may point to `text`. */
+enum { NODE_LIST_UNUSED_MAX = 128 };
+const char *node_list_describe_unused(const struct ca *ca, uint32_t slot,
+                                      char text[NODE_LIST_UNUSED_MAX]);
 
 #endif

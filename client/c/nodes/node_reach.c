@@ -11,7 +11,8 @@ enum node_reach node_reach_of(const struct ca *ca, uint32_t slot)
     if (ca->endpoints.at[slot].state == ENDPOINT_READY)
         return NODE_READY;
     bool has_failed = ca->endpoints.at[slot].state == ENDPOINT_FOREIGN ||
-                      ca->nodes[slot].conn.failure != NULL || ca->nodes[slot].denials > 0;
+                      ca->nodes[slot].conn.failure != NULL || ca->nodes[slot].denials > 0 ||
+                      ca->nodes[slot].is_too_old;
     return has_failed ? NODE_FAILED : NODE_CONNECTING;
 }
 

@@ -10,8 +10,7 @@
 uint64_t heartbeat_process(const char *name);
 
 /* Sends a heartbeat to one node. Returns false if no node is ready. The client does not wait for
- * the reply, because the reply may be queued behind a large page, and an older node replies with an
- * error. */
+ * the reply, because the reply may be queued behind a large page. */
 bool heartbeat_send(struct ca *ca, const struct message_heartbeat *heartbeat);
 
 #endif

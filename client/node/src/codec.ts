@@ -95,8 +95,8 @@ export function checkTags(name: string, tags: unknown, paths: boolean): string[]
 
 const CHANGE_NAMES = ["data", "key", "tags", "type", "ctype", "headers", "delete", "ttl"];
 const TTL_HEADER = "changeagent-ttl", TTL_MAX_MS = 315360000 * 1000;
-/** A put with a TTL declares that it needs this feature level. Older servers then reject the put instead of ignoring
- * its TTL header. */
+/** A put with a TTL declares that it needs this feature level. The field is part of the body that a retry is compared
+ * with, so every library must send it. */
 const TTL_FEATURE_LEVEL = 4;
 
 function checkType(type: unknown): number | bigint {
@@ -124,7 +124,7 @@ function headersOf({ headers, ttl, key, delete: deletes }: NewChange): Fields | 
   return { ...encodeHeaders(headers ?? {}), [TTL_HEADER]: String(Math.ceil(ttl / 1000)) };
 }
 
-export function hasTtl(changes: readonly NewChange[]): boolean {
+function hasTtl(changes: readonly NewChange[]): boolean {
   return changes.some((change) => change?.ttl !== undefined);
 }
 

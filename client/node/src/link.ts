@@ -5,8 +5,7 @@
  * sends a large reply in parts, and sends `working` messages while it receives a large request. Fast replies do not
  * count as progress: they cannot have delayed another reply, and counting them would hide that a request was lost. */
 
-/** The initial and the maximum interval between unanswered hellos, the requests that serve as pings. The maximum must
- * be below 5 s, because older nodes disconnect a client that is silent for that long. */
+/** The initial and the maximum interval between unanswered hellos, the requests that serve as pings. */
 const HELLO_MS = 500, HELLO_MAX_MS = 3000;
 /** Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored. */
 export const NEAR_MS = 100, ROUND_TRIP_MAX_MS = 4000;
@@ -18,7 +17,7 @@ export const SLOW_MS = 500;
  * as slow for REMEMBER_MS. */
 export const STALL_MS = 5000, REMEMBER_MS = 600000;
 const REPLY_BYTES_MAX = 8 << 20;
-/** Nodes split a reply above this size into parts. Only older nodes send it in one piece. */
+/** Nodes split a reply above this size into parts. A ZeroMQ proxy passes it on in one piece. */
 export const PART_BYTES = 16 << 10;
 export const PAGE_BYTES_MIN = 32 << 10, PAGE_BYTES_MAX = 1 << 20;
 /** See Link.pathRoundTripMs. */
@@ -146,7 +145,7 @@ export class Link {
 /** Adapts the page size (`bytes`) that watches and followers request. */
 export class PageSize {
   bytes = PAGE_BYTES_MAX;
-  /** Extra time to wait for a page, because an older node does not report transfer progress. */
+  /** Extra time to wait for a page, because a ZeroMQ proxy hides the progress of its transfer. */
   transferMs = 0;
   #scale = 1;
 
@@ -174,8 +173,8 @@ export class PageSize {
     this.transferMs = tookMs >= SLOW_MS ? Math.min(2 * tookMs, 2 * STALL_MS) : 0;
   }
 
-  /** Doubles the page size if a full page arrived quickly. After a slower page the size stays the same: an older node
-   * sends a page in one piece without reporting progress, so a larger page might not arrive before the request is
+  /** Doubles the page size if a full page arrived quickly. After a slower page the size stays the same: a ZeroMQ proxy
+   * passes on a page in one piece and hides its progress, so a larger page might not arrive before the request is
    * retried. */
   onFullPage(tookMs: number, link: Link): void {
     if (tookMs < SLOW_MS + 2 * link.roundTripMs) this.bytes = Math.min(2 * this.bytes, PAGE_BYTES_MAX);

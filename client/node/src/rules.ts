@@ -55,9 +55,9 @@ export class Rules {
     return this.#joined.size === this.topics;
   }
 
-  /** Whether this topic has joined, or, without one, any topic. */
-  hasJoined(topic?: number): boolean {
-    return topic === undefined ? this.#joined.size > 0 : this.#joined.has(topic);
+  /** Whether any topic has joined. */
+  hasJoined(): boolean {
+    return this.#joined.size > 0;
   }
 
   /** After a trim, checks whether a change on `topic` was missed. `prev` is the topic's last change up to `head`. */

@@ -11,7 +11,7 @@ const TRY_OTHERS = { verb: "failed", error: "E_BEHIND", retryable: true, detail:
 
 const STILL_MS = 10000, HOLD_MAX_MS = 60000;
 
-/** Keeps a mirror from publishing outdated states. A node with an older server version reports every intermediate state
+/** Keeps a mirror from publishing outdated states. A node can report intermediate states
  * while it catches up, including values that were rolled back later. The mirror holds such states back until the node
  * has caught up, or its position has not changed for STILL_MS. If the node never catches up, a state is published after
  * HOLD_MAX_MS. */

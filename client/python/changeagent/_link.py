@@ -9,8 +9,7 @@ from __future__ import annotations
 from typing import Dict, List, Optional
 
 LONG_AGO = -1 << 60
-# The initial and the maximum interval between unanswered hellos (handshake requests). The maximum is below 5 s, because
-# older nodes disconnect a client that is silent for that long.
+# The initial and the maximum interval between unanswered hellos (handshake requests).
 HELLO_MS, HELLO_MAX_MS = 500, 3000
 # Round trips below NEAR_MS do not extend timeouts. Measurements above ROUND_TRIP_MAX_MS are ignored.
 NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000
@@ -19,7 +18,7 @@ SLOW_MS = 500                           # a transfer that takes longer than this
 STALL_MS = 5000                         # a slow transfer may pause this long while TCP recovers from a loss
 REMEMBER_MS = 600000                    # a link counts as slow for this long after a slow transfer
 QUIET_MS, PROOF_MS = 5000, 250          # a node that was silent for QUIET_MS must answer a hello within PROOF_MS
-REPLY_BYTES_MAX, PART_BYTES = 8 << 20, 16 << 10  # only an older node sends a reply above PART_BYTES in one piece
+REPLY_BYTES_MAX, PART_BYTES = 8 << 20, 16 << 10  # a reply above PART_BYTES comes in parts, except via a proxy
 PAGE_BYTES_MIN, PAGE_BYTES_MAX = 32 << 10, 1 << 20
 # A follower that is at least DISTANT_MS away multiplies its pages, up to the limits of the protocol.
 DISTANT_MS, PAGE_ROWS, LIST_ROWS_MAX, LIST_BYTES_MAX = 10, 1000, 10000, 4 << 20
@@ -138,7 +137,7 @@ class PageSize:
 
     def __init__(self) -> None:
         self.bytes = PAGE_BYTES_MAX
-        self.transfer_ms = 0  # extra time to wait for a page, because an older node does not report transfer progress
+        self.transfer_ms = 0  # extra time to wait for a page, because a proxy hides the progress of its transfer
         self._scale = 1
 
     def on_lost(self) -> None:
@@ -164,7 +163,7 @@ class PageSize:
         self.transfer_ms = min(2 * took_ms, 2 * STALL_MS) if took_ms >= SLOW_MS else 0
 
     def on_full_page(self, took_ms: int, link: Link) -> None:
-        """Doubles the page size if a full page arrived quickly. The size does not grow after a slow page, because an
-        older node sends a page in one piece, and the whole page must arrive before the request is retried."""
+        """Doubles the page size if a full page arrived quickly. The size does not grow after a slow page, because a
+        ZeroMQ proxy passes on a page in one piece, and the whole page must arrive before the request is retried."""
         if took_ms < SLOW_MS + 2 * link.round_trip_ms:
             self.bytes = min(2 * self.bytes, PAGE_BYTES_MAX)

@@ -20,8 +20,8 @@ STILL_MS, HOLD_MAX_MS = 10000, 60000
 
 class StaleHold:
     """Keeps a mirror (a local copy of a key prefix) from publishing outdated states of its keys to the application.
-    While a node that runs an older release catches up, it reports every intermediate state, including values that were
-    rolled back later. The mirror holds such states back until the node has caught up, or its position has not changed
+    While a node catches up, it can report intermediate states, including values that were rolled back
+    later. The mirror holds such states back until the node has caught up, or its position has not changed
     for STILL_MS. If the node never catches up, a state is published after HOLD_MAX_MS."""
 
     def __init__(self) -> None:

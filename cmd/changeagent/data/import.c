@@ -87,6 +87,9 @@ static int parse_line(struct import *import, struct span text)
                          wrong))
         return EXIT_OK;
     change_line_close(line);
+    if (memchr(text.data, '\0', text.size) != NULL)
+        snprintf(wrong, sizeof wrong,
+                 "it has a zero byte; if it is UTF-16, convert it with `iconv -f UTF-16 -t UTF-8`");
     return args_usage(import->args, "%s line %llu: %s; nothing was written", import->path,
                       (number)import->reader.number, wrong);
 }
