@@ -3,11 +3,10 @@ import time
 
 from kit.changes import must_put
 from kit.clocks import DAY, lead, set_clock
-from kit.commands import cli
 from kit.credentials import Client, fields_of, start_keyed_nodes
+from kit.fixtures import Case
 from kit.harness import ask_until, check, must_stay, wait_for
-from kit.nodes import restart_node, wait_level
-from kit.releases import PREVIOUS, older_programs, other_release
+from kit.nodes import restart_node
 from zmq.utils import z85
 
 YEAR = 365 * DAY
@@ -54,19 +53,8 @@ def test_certificates_work_again_when_the_clocks_are_corrected(sandbox):
     check(not may_read(nodes[0], "late"), "a new revocation has no effect")
 
 
-@other_release
-def test_a_revocation_that_the_previous_release_dropped_stays_in_force(sandbox):
-    authority, (node,) = start_keyed_nodes(sandbox, 1, older_programs(PREVIOUS))
-    for name in "dropped", "other":
-        authority.client(name, ["a"])
-    cli("authority", "sign", authority.dir, "client", "long", "--read", "a", "--for", "1000d")
-    revoke(node, "dropped")
-    move_log_time([node])
-    set_clock(node, 0)
-    revoke(node, "other")
-    node.stop()
-    node.start()
-    wait_level(node)
+def test_a_revocation_that_0_2_0_has_dropped_stays_in_force(sandbox):
+    node = Case(sandbox, "0.2.0-dropped-revocation").start_keyed()
     for _ in range(2):
         check(may_read(node, "long") and not may_read(node, "dropped"), "the revoked key is valid again")
         restart_node(node)

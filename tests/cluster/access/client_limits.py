@@ -12,7 +12,7 @@ from kit.files import read_text
 from kit.harness import PATIENCE_MS, PATIENCE_S, ROOT, check, wait_for
 from kit.node_library import keyed_node, run_functions
 from kit.python_library import changeagent
-from kit.releases import PREVIOUS, each_release, older_programs
+from kit.releases import older_programs
 from kit.validators import Validator
 
 
@@ -83,8 +83,7 @@ def test_positions_and_aborts_in_a_loop_do_not_trim_other_tenants(sandbox):
     check_served(writer, "writer")
 
 
-@each_release(PREVIOUS)
-def test_named_consumers_survive_the_rate_of_their_key(sandbox, release):
+def test_named_consumers_survive_the_rate_of_their_key(sandbox):
     node = Node(sandbox)
     app = tenant(node, "app", "control_entries_s=2")
     app.put(tags=["app/a"])
@@ -104,7 +103,7 @@ def test_named_consumers_survive_the_rate_of_their_key(sandbox, release):
             with client.follow(consumer=name, since=0) as follower:
                 check(next(follower).id == 1, "another change")
     for name, follow in (("app.c", follow_with(CHANGEAGENT)), ("app.python", follow_in_python),
-                         ("app.previous", follow_with(os.path.join(older_programs(release), "changeagent")))):
+                         ("app.previous", follow_with(os.path.join(older_programs(), "changeagent")))):
         use_up_rate()
         follow(name)
         check(len(app.ask("consumers", name=name)["consumers"]) == 1, "%s has no position" % name)

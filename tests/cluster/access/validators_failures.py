@@ -16,7 +16,7 @@ from kit.harness import (PATIENCE_S, TESTS, alone_when_long, check, has_long_for
                          wait_for, wait_leader)
 from kit.machine import isolate, libc, need_program
 from kit.manual import blocks
-from kit.nodes import leader_and_others, level_2
+from kit.nodes import leader_and_others, wait_level
 from kit.validators import StatusValidator, priced_change, schema_example, validate
 
 IN_CLOSE_NOWRITE, IN_OPEN, INOTIFY_EVENT_SIZE = 0x10, 0x20, 16
@@ -119,7 +119,7 @@ def test_a_ca_of_the_system_is_trusted_although_it_is_not_in_the_bundle(sandbox)
 def test_a_validator_is_checked_only_against_ca_file(sandbox):
     public, own = make_system_ca(sandbox), certificate_for(sandbox, "own")
     node = wait_leader(sandbox.cluster(1, {"validator": {"ca_file": own}}).nodes)
-    level_2([node])
+    wait_level(node)
     writer = Connection(node)
     validate(node, writer, "own", StatusValidator(own).url)
     writer.write(priced_change("own"))
@@ -221,7 +221,7 @@ def test_a_validator_recovers_when_a_firewall_drops_its_connections(sandbox):
     sandbox.run([nginx, "-p", sandbox.dir, "-e", "nginx.log", "-c", config])
     wait_for("nginx", lambda: is_listening(port))
     node = wait_leader(sandbox.cluster(1, {"validator": {"ca_file": certificate}}).nodes)
-    level_2([node])
+    wait_level(node)
     writer, firewall = Connection(node), Firewall(port)
     validate(node, writer, "a", "https://127.0.0.1:%d/" % firewall.port, timeout_ms=300)
 
@@ -236,7 +236,7 @@ def test_a_validator_gets_a_secret_that_was_replaced(sandbox):
     path = os.path.join(sandbox.dir, "token")
     os.chmod(write_file(path, "first\n"), 0o600)
     node = wait_leader(sandbox.cluster(1, {"validator": {"secret": "token " + path}}).nodes)
-    level_2([node])
+    wait_level(node)
     writer, server = Connection(node), StatusValidator()
     validate(node, writer, "a", server.url, secret="token")
 

@@ -12,7 +12,7 @@ from kit.validators import StatusValidator, validate
 
 def start(sandbox, *tags):
     node, _ = leader_and_others(sandbox, 1)
-    wait_level(node, 9)
+    wait_level(node)
     validators = [StatusValidator() for _ in tags]
     for tag, validator in zip(tags, validators):
         validate(node, Connection(node), tag, validator.url)

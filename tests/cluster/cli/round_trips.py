@@ -7,7 +7,7 @@ from kit.credentials import Node
 from kit.files import read_bytes, write_file
 from kit.gateway import Gateway
 from kit.harness import check
-from kit.nodes import one_node, wait_level
+from kit.nodes import one_node
 
 LARGEST = {"key": "\x01" * 1024, "type": 2**63 - 1, "ctype": "\x01" * 128, "data": "\x01" * (1 << 20),
            "tags": ["%02d" % number + '"' * 254 for number in range(64)],
@@ -16,7 +16,7 @@ LARGEST = {"key": "\x01" * 1024, "type": 2**63 - 1, "ctype": "\x01" * 128, "data
 
 def node_with_the_largest_change(sandbox):
     os.chdir(sandbox.dir)
-    node = wait_level(one_node(sandbox), 9)
+    node = one_node(sandbox)
     command(node, "import", write_file("largest", json.dumps(LARGEST)))
     return node
 

@@ -16,14 +16,14 @@ import pytest
 import zmq
 from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
-from kit.credentials import Authority, start_keyed_nodes
 from kit.connections import port_of
+from kit.credentials import Authority, start_keyed_nodes
 from kit.files import write_file
 from kit.harness import PATIENCE_S, ROOT, check, has_long_form, long_only, tool, wait_for, wait_leader
 from kit.machine import isolate, need_program
 from kit.network import CLIENTS, ip
 from kit.node_library import need_library
-from kit.nodes import one_node, wait_level
+from kit.nodes import one_node
 from kit.python_library import changeagent
 from kit.servers import Servers
 
@@ -287,7 +287,7 @@ def test_the_client_prefers_the_srv_record_with_the_lowest_priority(sandbox):
 
 def test_a_watch_connects_only_to_the_best_srv_record_that_is_reachable(sandbox):
     use_own_network(sandbox)
-    node = wait_level(one_node(sandbox))
+    node = one_node(sandbox)
     proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(3)]
     records = [("log", port_of(proxy.endpoint), priority) for proxy, priority in zip(proxies, (20, 10, 30))]
     start_dns(sandbox, ("log", 7004, 0), *records)
@@ -298,7 +298,7 @@ def test_a_watch_connects_only_to_the_best_srv_record_that_is_reachable(sandbox)
 
 def test_a_watch_starts_although_a_firewall_hides_the_first_13_nodes(sandbox):
     use_own_network(sandbox)
-    node = wait_level(one_node(sandbox))
+    node = one_node(sandbox)
     hidden = [create_server(("127.0.0.1", 0), backlog=0) for _ in range(13)]
     queued = [create_connection(each.getsockname()) for each in hidden]  # a full queue drops each SYN
     start_dns(sandbox, *[("log", each.getpeername()[1], 1) for each in queued],

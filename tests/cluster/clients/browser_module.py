@@ -4,7 +4,7 @@ from kit.consumers import incomplete_names, places, wait_position
 from kit.gateway import Gateway, new_token, token_flags, wait_consumers
 from kit.harness import check, wait_for
 from kit.http_clients import Browser, isolate_for_browser, serve_page
-from kit.nodes import one_node, wait_level
+from kit.nodes import one_node
 from kit.retention import trim_with_noise
 
 TABS = """
@@ -73,7 +73,7 @@ mirror({url: query.get("url"), token, consumer: "page", onRetry: error => say(`r
 def start(sandbox, script):
     """Returns a node with the key `a`, a gateway, the headers for its metrics, and the address of the page."""
     isolate_for_browser()
-    node = wait_level(one_node(sandbox), 9)
+    node = one_node(sandbox)
     header, line = new_token("page", "--read", "app", "--report-as", "page")
     monitor, other = new_token("monitor", "--monitor")
     origin = serve_page(script, lambda: header["Authorization"].split()[1])

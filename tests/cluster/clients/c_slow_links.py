@@ -140,7 +140,7 @@ def test_c_library_sends_a_large_put_once_on_the_slowest_links(sandbox: Sandbox)
 
 
 def test_c_library_keeps_its_connection_to_a_node_that_is_only_silent(sandbox: Sandbox) -> None:
-    node = wait_level(one_node(sandbox))
+    node = one_node(sandbox)
     proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(2)]
     target, log = os.path.join(sandbox.dir, "live"), os.path.join(sandbox.dir, "sync.log")
     command(node, "put", "old", "--key", "app/a")

@@ -3,7 +3,7 @@ import signal
 
 from kit.consumers import place, places
 from kit.harness import ask, ask_until, check, put_map, tool, wait_for, wait_leader
-from kit.nodes import cluster_and_leader, level_2
+from kit.nodes import cluster_and_leader, wait_serving
 from kit.retention import configure, wait_first_id
 
 
@@ -21,7 +21,7 @@ def test_consumers_keep_their_places_in_the_cluster(sandbox):
     cluster = sandbox.cluster()
     nodes = cluster.nodes
     api = wait_leader(nodes).places()["api"]
-    level_2(nodes)
+    wait_serving(nodes)
     for _ in range(8):
         check(put_map(api, {"changes": [{"data": "x"}] * 50})["verb"] == "put_done", "put")
     check(place(nodes[0], "billing", 100, hold_s=600)["verb"] == "put_done", "a place")
@@ -46,7 +46,7 @@ def test_consumers_keep_their_places_in_the_cluster(sandbox):
 def test_a_linearizable_read_of_places_never_shows_an_older_one(sandbox):
     cluster, leader = cluster_and_leader(sandbox)
     late = next(node for node in cluster.nodes if node is not leader)
-    level_2(cluster.nodes)
+    wait_serving(cluster.nodes)
     check(put_map(leader.places()["api"], {"changes": [{"data": "x"}] * 9})["verb"] == "put_done", "put")
     check(place(leader, "billing", 4)["verb"] == "put_done", "a place")
     wait_for("the place at the other node", lambda: places(late) == {"billing": (4, 0)}, every=0.01)

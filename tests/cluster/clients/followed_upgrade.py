@@ -1,4 +1,4 @@
-"""The named followers of a tenant live through a rolling upgrade from an earlier release."""
+"""The named followers of a tenant live through a rolling upgrade from the earlier release."""
 import json
 import os
 
@@ -9,8 +9,8 @@ from kit.credentials import start_keyed_nodes
 from kit.files import text_of
 from kit.forks import LANGUAGES, open_driver
 from kit.harness import PATIENCE_S, check, wait_for, wait_leader
-from kit.nodes import feature_level, is_ready, wait_level
-from kit.releases import LEVEL, LEVELS, VERSION_1_3, each_release, older_programs
+from kit.nodes import is_ready, wait_level
+from kit.releases import LEVEL, OLDER, OLDER_LEVEL, older_programs
 
 
 class LibraryConsumer:
@@ -34,10 +34,10 @@ class LibraryConsumer:
 class EarlierCommand:
     """Stands in for the C library of an earlier release, for which no driver is built."""
 
-    def __init__(self, sandbox, release, access, name):
+    def __init__(self, sandbox, access, name):
         self.path = os.path.join(sandbox.dir, name + ".ndjson")
         with open(self.path, "w") as out:
-            self.process = sandbox.run([os.path.join(older_programs(release), "changeagent"), "follow", "-o",
+            self.process = sandbox.run([os.path.join(older_programs(), "changeagent"), "follow", "-o",
                                         "ndjson", "--checkpoint", "--consumer", name, "--credentials",
                                         access["credentials"], "-e", ",".join(access["endpoints"])], stdout=out)
 
@@ -50,21 +50,20 @@ class EarlierCommand:
         self.process.wait(PATIENCE_S)
 
 
-@each_release(VERSION_1_3)
-def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch, release):
-    authority, nodes = start_keyed_nodes(sandbox, 3, older_programs(release))
-    wait_level(wait_leader(nodes), LEVELS[release])
+def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch):
+    authority, nodes = start_keyed_nodes(sandbox, 3, older_programs())
+    wait_level(wait_leader(nodes), OLDER_LEVEL)
     access = {"endpoints": [node.keyed.api for node in nodes], "credentials": authority.client("shop", read=["shop/*"])}
     keys = []
 
     def start(name, is_earlier):
         language = name.split(".")[1]
         if is_earlier and language == "c":
-            return EarlierCommand(sandbox, release, access, name)
+            return EarlierCommand(sandbox, access, name)
         with monkeypatch.context() as patch:
             if is_earlier:
-                patch.setenv("CHANGEAGENT_NODE", os.path.join(older_programs(release), "..", "node", "index.js"))
-                patch.setenv("CHANGEAGENT_PYTHON", os.path.join(release, "client", "python"))
+                patch.setenv("CHANGEAGENT_NODE", os.path.join(older_programs(), "..", "node", "index.js"))
+                patch.setenv("CHANGEAGENT_PYTHON", os.path.join(OLDER, "client", "python"))
             return LibraryConsumer(sandbox, language, access, name)
 
     def start_all(kind):
@@ -91,7 +90,6 @@ def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch, release):
     stop_all(stopped)
     leader = wait_leader(nodes)
     for node in sorted(nodes, key=lambda node: node is leader):
-        check(feature_level(node) == LEVELS[release], "the level has risen too early")
         node.stop()
         node.start()
         wait_for("%s to be ready" % node.name, lambda: is_ready(node))
@@ -105,7 +103,7 @@ def test_a_rolling_upgrade_resets_no_consumer(sandbox, monkeypatch, release):
     check_events(stopped, keys[1:])
     stop_all({**running, **stopped})
 
-    # The programs are upgraded last, and each then stores its filter.
+    # The programs are upgraded last.
     upgraded = {name: start(name, False) for name in [*running, *stopped]}
     last = put()
     check_events(upgraded, keys[-1:])

@@ -3,7 +3,7 @@ from kit.commands import execute
 from kit.gateway import Gateway, new_token, token_flags
 from kit.harness import check
 from kit.http_clients import GO_MODULE, go_environment
-from kit.nodes import one_node, wait_level
+from kit.nodes import one_node
 
 
 def test_go_package_passes_vet_and_its_tests_with_the_race_detector(sandbox):
@@ -11,7 +11,7 @@ def test_go_package_passes_vet_and_its_tests_with_the_race_detector(sandbox):
     unformatted = execute("gofmt", "-l", ".", cwd=GO_MODULE, code=0).stdout
     check(not unformatted, "run gofmt on " + unformatted)
     execute("go", "vet", ".", cwd=GO_MODULE, env=environment, code=0)
-    node = wait_level(one_node(sandbox), 9)
+    node = one_node(sandbox)
     header, line = new_token("limited", "--read", "mine", "--write", "mine")
     environment.update(GATEWAY=Gateway(sandbox, [node]).url, TOKEN=header["Authorization"].split()[1],
                        GUARDED=Gateway(sandbox, [node], *token_flags(sandbox, line), name="guarded").url)

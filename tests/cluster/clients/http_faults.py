@@ -103,7 +103,7 @@ class World:
         program = build_go(sandbox, os.path.join(TESTS, "clients/http_faults.go"))
         self.cluster, leader = cluster_and_leader(sandbox)
         self.nodes = self.cluster.nodes
-        wait_level(leader, 9)
+        wait_level(leader)
         origin = serve_page(PAGE, self.token)
         flags = "--cors-origins", origin, *token_flags(sandbox, self.issuer.line(*TENANT))
         self.gateways = [Gateway(sandbox, self.nodes, *flags, name="gateway%d" % number) for number in range(2)]

@@ -9,14 +9,14 @@ from kit.files import write_file
 from kit.gateway import Gateway, new_token, token_flags
 from kit.harness import check, wait_for
 from kit.http_clients import java_worker, whole_lines
-from kit.nodes import one_node, wait_level
+from kit.nodes import one_node
 from kit.retention import trim_with_noise
 
 TEXT = "é: a\n\nb\u2028"
 
 
 def test_the_java_worker_resumes_and_stops_at_a_gap(sandbox):
-    node = wait_level(one_node(sandbox), 9)
+    node = one_node(sandbox)
     header, line = new_token("java", "--read", "orders", "--report-as", "java")
     gateway = Gateway(sandbox, [node], *token_flags(sandbox, line))
     token = write_file(os.path.join(sandbox.dir, "token"), header["Authorization"].split()[1] + "\n")

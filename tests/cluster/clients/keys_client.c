@@ -398,7 +398,7 @@ static void watches(void)
     REQUIRE(watch_failure("k/", copy->cursor) == CA_REFUSED && error_says("E_HISTORY", "cluster"));
 }
 
-/* ---- scenarios with failures and older nodes ------------------------------------------------- */
+/* ---- scenarios with failures ----------------------------------------------------------------- */
 
 static void restore(void)
 {
@@ -438,58 +438,12 @@ static void kills(void)
     }
 }
 
-static bool asks_for_upgrade(enum ca_code code)
-{
-    return code == CA_REFUSED && error_says("E_UNSUPPORTED", "upgrade");
-}
-
-static void old_cluster(void)
-{
-    const struct ca_key_filter filter = {.prefix = "k/"};
-    const struct ca_expect_prefix unchanged = {.prefix = "k/", .id = put("other", "x").id};
-    const struct ca_key_options condition = {.expect = &unchanged, .expect_count = 1};
-    const struct ca_change change = {.key = "k/1"};
-    const struct ca_row *row;
-    struct ca_follow *follow;
-    struct ca_page *page;
-    struct ca_count count;
-    REQUIRE(asks_for_upgrade(put_keys(&(struct ca_key_options){.ttl_s = 1}, &change)));
-    REQUIRE(asks_for_upgrade(put_keys(&condition, &change)));
-    REQUIRE(asks_for_upgrade(watch_failure("k/", NULL)));
-    REQUIRE(asks_for_upgrade(ca_history(ca, &(struct ca_history){.key = "other"}, &page)));
-    REQUIRE(asks_for_upgrade(ca_get_key_at(ca, "other", &(struct ca_point){.id = 1}, &page)));
-    REQUIRE(asks_for_upgrade(ca_list_keys(ca, &(struct ca_query){0}, &filter, &page)));
-    REQUIRE(asks_for_upgrade(ca_count_keys(ca, &(struct ca_query){0}, &filter, &count)));
-    REQUIRE(ca_follow_open_keys(ca, &(struct ca_follow_options){0}, &filter, &follow) == CA_OK);
-    REQUIRE(asks_for_upgrade(ca_follow_next(follow, WAIT_MS, &row)));
-    REQUIRE(ca_count(ca, &(struct ca_query){0}, &count) == CA_OK && count.count == 1);
-}
-
-/* Only the last endpoint is a new node. */
-static void mixed_cluster(void)
-{
-    const struct ca_watch_event *event;
-    struct copy copy = {0};
-    filters();
-    copy_open(&copy);
-    copy_sync(&copy, put("k/1", "x").id);
-    have_done("kill the new node");
-    uint64_t id = put("k/2", "x").id;
-    enum ca_code code;
-    while ((code = ca_watch_next(copy.watch, 500, &event)) == CA_OK)
-        copy_apply(&copy, event);
-    REQUIRE(code == CA_AGAIN);
-    have_done("start the new node");
-    copy_sync(&copy, id);
-    REQUIRE(copy.ids[2] == id && copy.resets == 1);
-}
-
 static const struct scenario {
     const char *name;
     void (*run)(void);
 } scenarios[] = {
-    {"puts", puts_and_bad_input}, {"past", past},   {"filters", filters}, {"watches", watches},
-    {"restore", restore},         {"kills", kills}, {"old", old_cluster}, {"mixed", mixed_cluster},
+    {"puts", puts_and_bad_input}, {"past", past},       {"filters", filters},
+    {"watches", watches},         {"restore", restore}, {"kills", kills},
 };
 
 int main(int argc, const char **argv)

@@ -54,7 +54,7 @@ def with_c(sandbox: Sandbox, api: str, put: Put) -> str:
 
 def test_libraries_have_the_limits_of_the_node(sandbox: Sandbox) -> None:
     server, path = Server(sandbox), os.path.join(sandbox.dir, "puts.json")
-    wait_level(server.node, 2)
+    wait_level(server.node)
     for excess, outcome in enumerate(("ok", "E_LIMIT")):
         puts = [[{"data": 0, **change} for change in put] for put in puts_with_excess(excess)]
         write_file(path, json.dumps(puts))

@@ -149,7 +149,7 @@ def lose_node(sandbox, cluster, lose, complaint):
     os.symlink(ROOT, os.path.join(directory_in(sandbox, "node_modules"), "changeagent"))
     leader = wait_leader(cluster.nodes)
     node, spare = (each for each in cluster.nodes if each is not leader)
-    wait_level(leader, 9)
+    wait_level(leader)
     spare.stop()  # so that all readers begin at the node
     publish(leader, "apple")
     alone = [Reader(sandbox, *row, [node]) for row in (READERS | WITH_ONE_ENDPOINT).items()]

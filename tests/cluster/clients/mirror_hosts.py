@@ -169,7 +169,7 @@ def test_python_mirror_in_a_child_works_or_says_why_not(sandbox: Sandbox) -> Non
 
 def test_named_mirrors_hold_up_a_rollout_until_their_first_callback_returns(sandbox: Sandbox) -> None:
     server, gate = Server(sandbox), threading.Event()
-    wait_level(server.node, 7)
+    wait_level(server.node)
 
     def states() -> list[str]:
         return [row["state"] for row in consumer_rows(server.node, change=1)]

@@ -105,31 +105,5 @@ async function expiresAndChecksPrefixes() {
     await assert.rejects(client.put("", options), UsageError);
 }
 
-const isUpgrade = (error) => error instanceof Refused && error.code === "E_UNSUPPORTED" && /too old for .*upgrade/.test(error.message);
-
-async function namesTheUpgrade() {
-  await client.putMany([{ key: "a/1", data: "1" }, { key: "b/1" }]);
-  await Promise.all([client.watch("a/").next(), client.follow({ prefix: "a/" }).next(), all(client.list({ key: "a/1" })),
-    client.count({ prefix: "a/" }), all(client.history("a/1")), client.get({ key: "a/1" }, { at: 1 }),
-    client.put("", { key: "a/2", ttl: 1000 }), client.put("", { expect: { prefix: "a/", id: 2 } }),
-  ].map((call) => assert.rejects(call, isUpgrade)));
-  assert.equal((await client.head()).id, 2);
-}
-
-/** Each call has a new client, which usually asks its first endpoint, the older node, first. */
-async function findsTheNewerNode() {
-  const calls = [
-    async (own) => (await readUntil(own.watch("a/"), 2)).events.slice(-1),
-    async (own) => [show((await own.follow({ prefix: "a/" }).next()).value)],
-    (own) => all(own.list({ prefix: "a/" })),
-    (own) => all(own.scan("a/", { at: 2 })),
-  ];
-  for (const call of calls) {
-    const own = new Client(settings.api, { linearizable: true });
-    assert.deepEqual(await call(own), ["a/1=1"]);
-    await own.close();
-  }
-}
-
-await main({ watchesAndEnds, resumesAfterATrim, filtersByKey, readsThePast, expiresAndChecksPrefixes, namesTheUpgrade, findsTheNewerNode });
+await main({ watchesAndEnds, resumesAfterATrim, filtersByKey, readsThePast, expiresAndChecksPrefixes });
 await client.close();

@@ -80,7 +80,7 @@ def test_a_wrong_topic_is_explained_only_to_its_subscriber(sandbox: Sandbox) -> 
 
 
 def test_a_retry_may_order_the_keys_of_its_body_differently(sandbox: Sandbox) -> None:
-    node = wait_level(wait_leader(sandbox.cluster(1).nodes), 2)
+    node = wait_level(wait_leader(sandbox.cluster(1).nodes))
     api, write_id = node.places()["api"], {"txid": "0123456789abcdef"}
     write(node, {})
     born = ask(api, "head")["born"]

@@ -329,7 +329,7 @@ def test_python_named_mirror_continues_if_its_reports_are_rejected(sandbox):
     front = server.proxy({"on": "put", "do": "refuse", "fields": {"error": "E_UNSUPPORTED"}})
     with changeagent.Client(server.api) as client, changeagent.Client(front.api) as other:
         mirror = other.mirror("f/", consumer="c")
-        wait_for("a warning", lambda: "upgrade the servers" in "".join(warnings))
+        wait_for("a warning", lambda: "the report of consumer c was not stored" in "".join(warnings))
         mirror.wait_for(client.put("1", key="f/a").id, 60)
         check(mirror["f/a"] == b"1", "the mirror has stopped")
 

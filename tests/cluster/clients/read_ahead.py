@@ -23,7 +23,7 @@ def fill(node, count):
 
 
 def test_a_slow_program_gets_no_change_that_a_distant_restore_has_discarded(sandbox):
-    node, saved = wait_level(one_node(sandbox)), sandbox.dir + "/backup"
+    node, saved = one_node(sandbox), sandbox.dir + "/backup"
     fill(node, 3500)
     check(backup(node, saved)[0] == 0, "a backup")
     fill(node, 9500)
@@ -111,7 +111,7 @@ def test_the_window_shrinks_when_the_program_becomes_too_slow_for_a_push(sandbox
 @pytest.mark.parametrize("language", ["c", "python"])
 def test_the_pages_grow_for_a_program_that_works_in_batches(sandbox, language):
     """A batch ends where nothing more has arrived, so small pages would multiply the program's commits."""
-    node = wait_level(one_node(sandbox))
+    node = one_node(sandbox)
     for _ in range(10):
         write(node, *({"data": os.urandom(1000)} for _ in range(300)))
     front = front_of(node)

@@ -10,7 +10,6 @@ from kit.credentials import Client, start_keyed_nodes
 from kit.harness import check, wait_for
 from kit.members import id_of, member, members
 from kit.nodes import one_node, wait_level
-from kit.releases import VERSION_1_4, older_programs, other_release
 
 
 def record(*tags):
@@ -18,7 +17,7 @@ def record(*tags):
 
 
 def test_the_list_shows_the_tags_by_which_a_follower_is_judged(sandbox):
-    node = wait_level(one_node(sandbox))
+    node = one_node(sandbox)
     records = {"plain": record("shop/*", '"a"'), "keyed": b"12345678a\0", "all": record()}
     for name, follows in records.items():
         report(node, name, position=0, follows=follows)
@@ -51,7 +50,7 @@ def test_a_row_whose_time_runs_out_is_not_listed_with_a_lag(sandbox):
 
 
 def test_what_is_remembered_of_a_row_ends_with_its_position_or_filter(sandbox):
-    node = wait_level(one_node(sandbox))
+    node = one_node(sandbox)
     write(node, *({"tags": [tag]} for tag in "xabxax"))
     for position, tag, derived in (2, "a", 4), (0, "a", 1), (0, "b", 2), (3, "b", 6), (2, "a", 4), (5, "a", 6):
         place(node, "copy", position, move=True)
@@ -61,9 +60,9 @@ def test_what_is_remembered_of_a_row_ends_with_its_position_or_filter(sandbox):
 
 # ---- the allowance of --seen-within ----
 
-def start_with_replaced_consumer(sandbox, count, programs=None):
+def start_with_replaced_consumer(sandbox, count):
     """Returns nodes with 57 followers, of which one has been silent for two minutes, and lacks the newest change."""
-    _, nodes = start_keyed_nodes(sandbox, count, programs)
+    _, nodes = start_keyed_nodes(sandbox, count)
     for node in nodes:
         members(wait_level(node))  # a node takes the first list that it sees for a change
     workers = ["worker%d" % number for number in range(56)]
@@ -97,9 +96,3 @@ def test_the_allowance_stays_after_a_member_was_removed(sandbox):
     check(is_ignored(nodes), "there is an allowance")
     member(nodes, "remove", id_of(nodes[2]))
     check(not is_ignored(nodes[:2]), "followers may have deferred at that member")
-
-
-@other_release
-def test_the_allowance_stays_beside_a_member_that_does_not_say_whether_followers_defer(sandbox):
-    nodes = start_with_replaced_consumer(sandbox, 1, older_programs(VERSION_1_4))
-    check(not is_ignored(nodes), "the follower is ignored")

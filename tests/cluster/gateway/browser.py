@@ -14,7 +14,7 @@ from kit.gateway import EVENTS, Gateway, new_token, token_flags
 from kit.harness import PATIENCE_S, Sandbox, check, wait_for
 from kit.http_clients import BROWSER_MODULE
 from kit.manual import blocks
-from kit.nodes import level_2
+from kit.nodes import wait_level
 from kit.retention import trim_with_noise
 
 APP = {"tags": ["app"], "data": '{"text":"a: b\u2028c"}'}
@@ -162,7 +162,7 @@ def main(browser, nginx):
                           listen="127.0.0.1:7680")
         start_nginx(sandbox, nginx, header)
         check_proxy(header)
-        level_2([node])
+        wait_level(node)
         check_conditions()
         trim_with_noise(node, write(node, APP))
         wanted = [write(node, APP)]

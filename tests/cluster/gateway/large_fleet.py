@@ -50,7 +50,7 @@ def test_rollout_is_exact_for_machines_with_prefixes_of_their_own(sandbox: Sandb
 
 def test_views_of_a_large_fleet_are_bounded_and_say_so(sandbox: Sandbox) -> None:
     node, gateway = node_and_gateway(sandbox)
-    wait_level(node, 10)
+    wait_level(node)
     count, (oldest, older, first) = 10001, [write(node, {"key": "web/a", "data": "1"}) for _ in range(3)]
     report_many(node, ["edge.%d" % number for number in range(2, count)], prefix="web/", position=first)
     report(node, "edge.0", prefix="web/", position=oldest)

@@ -7,7 +7,7 @@ import socket
 
 from kit.gateway import EVENTS, JSON, READ_THREADS, Gateway, Tenant, body_of, new_token, read_until, send, token_flags
 from kit.harness import check, must_stay, status, tool, wait_for
-from kit.nodes import level_2
+from kit.nodes import wait_level
 from kit.retention import over_quota, rules_of, set_rule
 from kit.validators import Validator, set_validator
 
@@ -18,7 +18,7 @@ class Neighbors(contextlib.ExitStack):
     def __init__(self, sandbox, *flags, limit=None, tenant=None):
         super().__init__()
         self.node = tenant.node if tenant else sandbox.cluster(1).nodes[0]
-        level_2([self.node])
+        wait_level(self.node)
         self.coke, coke = new_token("coke", "--read", "coke/*", "--write", "coke/*",
                                     *(("--limit", limit) if limit else ()))
         self.pepsi, pepsi = new_token("pepsi", "--read", "pepsi/*", "--write", "pepsi/*")

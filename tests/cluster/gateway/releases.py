@@ -111,7 +111,7 @@ def test_gateway_shows_and_aborts_a_release_within_the_permissions_of_a_token(sa
 def test_a_release_that_waits_for_an_approval_is_not_abandoned(sandbox):
     node, = sandbox.cluster(1, start=False).nodes
     start_with_clock(node, 0)
-    gateway = Gateway(sandbox, [wait_level(wait_leader([node]), 9)])
+    gateway = Gateway(sandbox, [wait_level(wait_leader([node]))])
     put_keys(gateway, {"web/a": 1})
     sandbox.run([CHANGEAGENT, "sync", "web/", "live", "--consumer", "edge.1", "--health", "true", "--health-interval",
                  "1s", "--endpoints", endpoints_of([node])], cwd=sandbox.dir, stderr=os.path.join(sandbox.dir, "sync"))
@@ -130,7 +130,7 @@ def test_a_release_that_waits_for_an_approval_is_not_abandoned(sandbox):
 
 def test_gateway_shows_machines_that_are_unaffected_have_left_or_are_back(sandbox):
     node, gateway = node_and_gateway(sandbox)
-    wait_level(node, 9)
+    wait_level(node)
     put_keys(gateway, {"web/a": 1})
     flags = {"stays": [], "leaves": ["--expire", "10m"], "other": ["--render", 'echo same >"$CHANGEAGENT_DIR/conf"']}
     syncs = {name: sandbox.run([CHANGEAGENT, "sync", "web/", name, "--consumer", name, "--health", "true", *more,

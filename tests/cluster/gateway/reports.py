@@ -35,7 +35,7 @@ def consumers(gateway: Gateway, token: dict[str, str]) -> list[tuple[str, str]]:
 
 def test_gateway_watcher_of_the_manual_takes_part_in_a_rollout(sandbox: Sandbox) -> None:
     token, line = new_token("web", "--read-keys", "flags/", "--report-as", "web")
-    node = wait_level(one_node(sandbox), 7)
+    node = one_node(sandbox)
     gateway = Gateway(sandbox, [node], *token_flags(sandbox, line), listen="127.0.0.1:%d" % tool.free_ports(1)[0])
     saved = os.path.join(sandbox.dir, "backup")
     check(backup(node, saved)[0] == 0, "the backup has failed")
@@ -116,7 +116,7 @@ def test_gateway_stores_only_the_reports_that_a_token_permits(sandbox: Sandbox) 
 def test_gateway_does_not_list_a_large_fleet_for_each_new_name(sandbox: Sandbox) -> None:
     web, line = new_token("web", "--read-keys", "flags/", "--report-as", "web", "--limit", "consumers=3020")
     node, gateway = node_and_gateway(sandbox, *token_flags(sandbox, line))
-    wait_level(node, 7)
+    wait_level(node)
     report_many(node, ["web.old-%d" % number for number in range(3000)], prefix="flags/", position=0)
     before = counter(node, "storage", "reads")
     for number in range(21):
@@ -134,7 +134,7 @@ def roll_back(gateway: Gateway, prefix: str, to: int, more: str = "") -> int:
 
 def test_gateway_lets_the_name_of_a_silent_watcher_expire(sandbox: Sandbox) -> None:
     node, gateway = node_and_gateway(sandbox)
-    wait_level(node, 7)
+    wait_level(node)
     put_keys(gateway, {"app/a": 1})
     path = "/consumers/web?prefix=app/&cursor=" + call(gateway, "GET", "/changes")["next"]
     call(gateway, "PUT", path + "&expire=1", status=400)
@@ -182,7 +182,7 @@ def test_gateway_with_credentials_names_writers_and_counts_rejected_reports(sand
     tenant = Tenant(sandbox)
     tenant.run("authority", "sign", "ca", "client", "web", "--read-keys", "app/", "--write-keys", "app/",
                "--limit", "consumers=1")
-    wait_level(tenant.node, 7)
+    wait_level(tenant.node)
     gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
     written = call(gateway, "PUT", "/keys/app/a", "1")
     wait_for("the name", lambda: call(gateway, "GET", "/puts?prefix=app/")["puts"][0]["writerName"] == "web")

@@ -12,7 +12,7 @@ from kit.harness import ROOT, Sandbox, check, tool, wait_for, wait_leader
 from kit.keys import Model, trim, try_put
 from kit.node_library import need_library
 from kit.nodes import feature_level, wait_level
-from kit.releases import LEVEL, LEVEL5, each_release, older_node
+from kit.releases import LEVEL, OLDER, older_node
 from kit.shell import same
 from kit.sync import PREFIX, Target, files_at, put_files
 from kit.sync_tables import read_tables
@@ -28,17 +28,16 @@ def roll_out(copies: Copies, model: Model, node: tool.Node, files: dict[str, byt
     wait_reports(node, id)
 
 
-def start_release(sandbox: Sandbox, release: str) -> tuple[tool.Node, Model, list[str]]:
+def start_release(sandbox: Sandbox) -> tuple[tool.Node, Model, list[str]]:
     need_library()
-    node = older_node(sandbox, release)
+    node = older_node(sandbox)
     wait_level(node)
     return node, Model(), [node.places()["api"]]
 
 
-@each_release(LEVEL5)
-def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox, release: str) -> None:
-    node, model, endpoints = start_release(sandbox, release)
-    copies = Copies(sandbox, release, endpoints)
+def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
+    node, model, endpoints = start_release(sandbox)
+    copies = Copies(sandbox, OLDER, endpoints)
     roll_out(copies, model, node, {"a": b"1", "b": b"2" * 3000, "c": b"3"})
     node.stop()
     node.start()
@@ -49,7 +48,7 @@ def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox,
     saved_id, saved = put_files(model, node, {"e": b"5"}), os.path.join(sandbox.dir, "backup")
     trim(node)
     check(backup(node, saved)[0] == 0, "the backup failed")
-    copies = Copies(sandbox, release, endpoints)
+    copies = Copies(sandbox, OLDER, endpoints)
     roll_out(copies, model, node, {"b": None, "lost": b"6"})
     node.stop()
     shutil.rmtree(node.data)
@@ -60,10 +59,9 @@ def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox,
     roll_out(copies, model, node, {"f": b"7"})
 
 
-@each_release(LEVEL5)
-def test_copies_are_upgraded_before_their_servers(sandbox: Sandbox, release: str) -> None:
-    node, model, endpoints = start_release(sandbox, release)
-    for checkout, files in ((release, {"a": b"1", "b": b"2" * 3000}), (ROOT, {"a": None, "c": b"3"})):
+def test_copies_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
+    node, model, endpoints = start_release(sandbox)
+    for checkout, files in ((OLDER, {"a": b"1", "b": b"2" * 3000}), (ROOT, {"a": None, "c": b"3"})):
         copies = Copies(sandbox, checkout, endpoints)
         roll_out(copies, model, node, files)
         copies.stop()

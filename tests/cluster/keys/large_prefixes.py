@@ -1,8 +1,8 @@
 """Prefixes with many keys, many deleted keys, or large values."""
-from kit.harness import check, wait_for, wait_leader
+from kit.fixtures import Case
+from kit.harness import check, wait_for
 from kit.keys import Model, expect, fill_prefix, scan_at, try_put
-from kit.nodes import count_rows, one_node, storage_counter, wait_level
-from kit.releases import LEVEL5, older_programs, other_release, start_with
+from kit.nodes import count_rows, one_node, storage_counter
 
 
 def put_if(node, prefix, id, times=1):
@@ -34,21 +34,13 @@ def test_a_condition_reads_no_values(sandbox):
     check(read < 200e6, "storage read %d bytes, more than scrubbing explains" % read)
 
 
-@other_release
 def test_an_upgrade_frees_a_prefix_of_its_deleted_keys(sandbox):
-    cluster, model = sandbox.cluster(2, start=False), Model()
-    old, new = cluster.nodes
-    start_with(older_programs(LEVEL5), [old])
-    new.start()
-    wait_level(wait_leader(cluster.nodes))
-    point = fill_prefix(new, model, "app/", 1, b"x")
-    fill_prefix(new, model, "app/", 21, None)
-    last = model.put(new, [("app/index", b"x")])
-    for node in old, new:
-        check(put_if(node, "app/", last)[0] == "E_LIMIT", "%s does not keep the limit of its level" % node.name)
-    old.restart()
-    wait_for("the limit to end", lambda: put_if(old, "app/", last) == (None, 0))
-    wait_for("the deletions to move", lambda: put_if(old, "app/", last) and count_rows(old, "keys") == 1, every=0.2)
+    """In 0.3.0, a condition on this prefix failed with E_LIMIT."""
+    case = Case(sandbox, "0.3.0-deleted-keys")
+    node, point, last = case.start(), case.record["point"], case.record["last_id"]
+    check(put_if(node, "app/", last) == (None, 0), "the limit has not ended")
+    wait_for("the deletions to move", lambda: put_if(node, "app/", last) and count_rows(node, "keys") == 1, every=0.2)
     for verb, fields in ("scan", {}), ("scan_at", {"id": last}):
-        check(expect(old, verb, prefix="app/", **fields)["at_end"], "%s spends a page on deleted keys" % verb)
-    check(scan_at(old, id=point, prefix="app/")[1] == model.state(point), "the past lacks keys that were deleted")
+        check(expect(node, verb, prefix="app/", **fields)["at_end"], "%s spends a page on deleted keys" % verb)
+    check(scan_at(node, id=point, prefix="app/")[1] == {"app/%03d.0" % number: b"x" for number in range(1000)},
+          "the past lacks keys that were deleted")

@@ -1,15 +1,16 @@
 """Filters by key, reads at an earlier point and histories, against a model."""
+import contextlib
 import itertools
 import os
 import random
 import sqlite3
 
 from kit.disks import sealed_files, verify
+from kit.fixtures import Case
 from kit.harness import check, log_of, long_only, run_tool, wait_for, wait_leader
 from kit.keys import Model, Watcher, count_changes, expect, history, list_ids, purge, request, scan_at, trim
 from kit.members import add_node, words_to_add
-from kit.nodes import one_node, storage_counter, wait_level
-from kit.releases import PREVIOUS, older_programs, other_release, start_with
+from kit.nodes import one_node, restart_node, storage_counter, wait_level
 from kit.retention import segments
 
 KEYS = ["%s/%d" % (folder, number) for folder in ("a", "ab", "b/c") for number in range(12)]
@@ -143,21 +144,17 @@ def test_random_histories_agree_with_the_model(sandbox):
     check([watcher.resets for watcher in watchers] == [1, 1], "a watch was reset")
 
 
-@other_release
-def test_segments_of_the_previous_release_get_a_key_section(sandbox):
-    cluster, model, rng = sandbox.cluster(1, start=False), Model(), random.Random(2)
-    node = cluster.nodes[0]
-    start_with(older_programs(PREVIOUS), [node])
-    wait_leader([node])
-    write_some(node, model, rng, 40)
-    model.fill_segment(node)
-    write_some(node, model, rng, 10)
-    wait_for("a sealed file", lambda: sealed_files(node))
-    check("key" not in expect(node, "list", key="a/1", limit=1), "an older node echoes the filter")
-    check(request(node, "watch_keys", prefix="a")["error"] == "E_UNKNOWN_VERB", "an older node knows watches")
-    node.stop()
-    cluster.up()
-    wait_level(node)
+def model_of(record):
+    """The record has the values in hex, and none for a change without a key."""
+    model = Model()
+    model.changes = [(key, None if value is None else bytes.fromhex(value)) for key, value in record["changes"]]
+    model.put_ends, model.times = record["put_ends"], dict(record["times"])
+    return model
+
+
+def test_segments_of_0_2_0_get_a_key_section(sandbox):
+    case, rng = Case(sandbox, "0.2.0-sealed-keys"), random.Random(2)
+    node, model = case.start(), model_of(case.record)
     check(list_ids(node, prefix="a/") == model.ids(lambda key: key.startswith("a/")), "list before the section exists")
     wait_for("the key section", lambda: "event=keys_indexed" in log_of(node))
     check_filters(node, model)
@@ -192,33 +189,25 @@ def test_a_corrupt_key_section_is_rebuilt_from_its_segment(sandbox):
 
 @long_only
 def test_a_search_that_was_too_slow_succeeds_once_the_keys_are_indexed(sandbox):
-    cluster, model = sandbox.cluster(1, start=False), Model()
-    node = cluster.nodes[0]
-    start_with(older_programs(PREVIOUS), [node])
-    wait_leader([node])
+    """Without its key section, the index is like one of 0.2.0. A fixture with this many hashes would have 18 MB."""
+    node, model = one_node(sandbox), Model()
     for _ in range(500):
         model.put(node, [("k%d" % number, b"") for number in range(1000)])
     model.put(node, [("late", b"")])
     model.fill_segment(node)
-    wait_for("a sealed file", lambda: sealed_files(node))
+    path = wait_for("a sealed file", lambda: sealed_files(node))[0] + ".index"
     node.stop()
-    cluster.up()
+    with contextlib.closing(sqlite3.connect(path)) as index:
+        index.executescript("DROP TABLE keys; DROP TABLE key_summary")
+    node.start()
     check(scan_at(node, key="late", id=0) == (0, {}), "the key existed")
+    wait_for("the key section", lambda: "event=keys_indexed" in log_of(node))
 
 
-@long_only
 def test_a_log_that_was_trimmed_before_the_upgrade_names_its_earliest_point(sandbox):
-    cluster, model = sandbox.cluster(1, start=False), Model()
-    node = cluster.nodes[0]
-    start_with(older_programs(PREVIOUS), [node])
-    wait_leader([node])
-    model.put(node, [("lost", b"1"), ("kept", b"1"), ("same", b"1")])
-    model.fill_segment(node)
-    trimmed = purge(node, model) - 1
-    upgraded = model.put(node, [("lost", b"2")])
-    node.stop()
-    cluster.up()
-    wait_level(node)
+    case = Case(sandbox, "0.2.0-trimmed")
+    node, model, trimmed = case.start(), model_of(case.record), case.record["trimmed"]
+    upgraded = len(model.changes)
     model.put(node, [("kept", b"2")])
     for _ in range(2):
         for key in "kept", "same":
@@ -227,5 +216,4 @@ def test_a_log_that_was_trimmed_before_the_upgrade_names_its_earliest_point(sand
             failed, _ = scan_at(node, id=trimmed, **fields)
             check((failed["error"], failed["earliest_id"]) == ("E_TRUNCATED", upgraded), "%r" % failed)
         check(scan_at(node, id=upgraded) == (upgraded, model.state(upgraded)), "the earliest point is not known")
-        node.stop()
-        cluster.up()
+        restart_node(node)

@@ -8,13 +8,11 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from kit.commands import CHANGEAGENT, execute
 from kit.disks import Filler
 from kit.files import write_files
+from kit.fixtures import Case
 from kit.harness import PATIENCE_S, ROOT, check, wait_for
 from kit.node_library import NODE_LIBRARY, need_library
-from kit.nodes import wait_level
-from kit.releases import VERSION_1_0, VERSION_1_1, older_programs, other_release, run_older
 from kit.shell import Shell, publish, same
 from kit.sync import Target
 
@@ -56,16 +54,16 @@ def leave_in_free_pages(path: str, text: str) -> None:
     check(files_with(path, text), "nothing is left in " + path)
 
 
-def start_mirror(shell: Shell, language: str, release: str = ROOT) -> Any:
+def start_mirror(sandbox: Any, node: Any, language: str) -> Any:
     """Its file is in the directory with the name of the language."""
-    root, programs = Path(shell.sandbox.dir, language), os.path.join(ROOT, "tests", "combinations")
+    root, programs = Path(sandbox.dir, language), os.path.join(ROOT, "tests", "combinations")
     root.mkdir(exist_ok=True)
     argv = ([sys.executable, programs + "/mirror.py"] if language == "python" else
-            ["node", programs + "/mirror.mjs", release + "/build/node/index.js"])
-    options = {"endpoints": [shell.node.places()["api"]], "credentials": None,
+            ["node", programs + "/mirror.mjs", NODE_LIBRARY])
+    options = {"endpoints": [node.places()["api"]], "credentials": None,
                "mirror": {"prefix": "app/", "file": str(root / "cache")}}
-    return shell.sandbox.run([*argv, json.dumps(options)], stdout=subprocess.DEVNULL,
-                             env=dict(os.environ, PYTHONPATH=release + "/client/python"))
+    return sandbox.run([*argv, json.dumps(options)], stdout=subprocess.DEVNULL,
+                       env=dict(os.environ, PYTHONPATH=ROOT + "/client/python"))
 
 
 def test_machines_erase_replaced_and_deleted_private_values(sandbox: Any) -> None:
@@ -75,7 +73,7 @@ def test_machines_erase_replaced_and_deleted_private_values(sandbox: Any) -> Non
     targets = [Target(sandbox, shell.node, "live").start("--keep-old", "1s"),
                Target(sandbox, shell.node, "journal.db", True).start(), wal_target(shell).start()]
     for language in ["python", "node"] * 2:
-        start_mirror(shell, language)
+        start_mirror(sandbox, shell.node, language)
     roots = [target.parent for target in targets] + [sandbox.dir + "/python", sandbox.dir + "/node"]
     wait_stored(roots, "current")
     for turn, (repeats, flags) in enumerate([(1, ()), (300, PRIVATE), (2, PRIVATE)], 1):
@@ -91,7 +89,6 @@ def test_machines_erase_replaced_and_deleted_private_values(sandbox: Any) -> Non
 
 def test_sync_erases_split_files_and_aborted_releases(sandbox: Any) -> None:
     shell = Shell(sandbox)
-    wait_level(shell.node)
     source = write_files(sandbox.dir + "/source", {"key": "hunter1\n" * 300000})
     publish(shell, source, "app/", "--private", "key", "--large")
     target = Target(sandbox, shell.node, "live").start(
@@ -109,7 +106,6 @@ def test_sync_erases_split_files_and_aborted_releases(sandbox: Any) -> None:
 
 def test_sync_keeps_no_old_value_in_unlinked_files(sandbox: Any) -> None:
     shell = Shell(sandbox)
-    wait_level(shell.node)
     secret = "".join("hunter%d\n" % line for line in range(300000))
     source = write_files(sandbox.dir + "/source", {"key": secret})
     target = Target(sandbox, shell.node, "live").start("--keep-old", "1s")
@@ -173,36 +169,30 @@ def test_sync_continues_without_room_for_the_erasure(sandbox: Any) -> None:
     wait_for("the public mode", lambda: os.stat(target.path).st_mode & 0o777 == 0o644)
 
 
-def public_copy_with_leftovers(sandbox: Any) -> tuple[Shell, Target]:
+def test_a_public_change_causes_no_rewrite(sandbox: Any) -> None:
     shell = Shell(sandbox)
     target = Target(sandbox, shell.node, "live")
     target.once()
     leave_in_free_pages(target.state + "/keys.db", "hunter0")
     shell.put("app/plain", "1")
     target.once()
-    return shell, target
+    check(files_with(target.parent, "hunter0"), "the file was rewritten")
 
 
-def test_a_public_change_causes_no_rewrite(sandbox: Any) -> None:
-    check(files_with(public_copy_with_leftovers(sandbox)[1].parent, "hunter0"), "the file was rewritten")
-
-
-@other_release
 def test_sync_rewrites_a_public_copy_after_an_earlier_release(sandbox: Any) -> None:
-    shell, target = public_copy_with_leftovers(sandbox)
-    shell.put("app/plain", "2")
-    run_older(VERSION_1_0, *target.argv("--once")[1:])
+    target = Target(sandbox, Case(sandbox, "1.0.0-public-copy").start(), "live")
+    check(files_with(target.parent, "hunter"), "the fixture has no leftovers")
     target.once()
     same((files_with(target.parent, "hunter"), target.files()), ([], {"plain": b"2"}))
 
 
-def large_targets(shell: Shell, program: str) -> list[Target]:
+def large_targets(shell: Shell) -> list[Target]:
     """A directory and a file of more than 16 MB, with leftovers that only a rewrite removes."""
     for number in range(17):
         shell.put("app/large%d" % number, "x" * 1000000)
     targets = [Target(shell.sandbox, shell.node, "live"), Target(shell.sandbox, shell.node, "keys.db", True)]
     for target in targets:
-        execute(program, *target.argv("--once")[1:], code=0)
+        target.once()
         leave_in_free_pages(database_of(target), "leftover")
     return targets
 
@@ -215,7 +205,7 @@ def test_sync_does_not_rewrite_a_large_file_for_a_private_change(sandbox: Any) -
     shell = Shell(sandbox)
     os.umask(0o022)
     shell.put("app/key", "hunter1", *PRIVATE)
-    directory, file = targets = large_targets(shell, CHANGEAGENT)
+    directory, file = targets = large_targets(shell)
     shell.put("app/key", "current", *PRIVATE)
     for target in targets:
         target.start(*[] if target.sqlite else ["--keep-old", "1s"])
@@ -232,22 +222,23 @@ def test_sync_does_not_rewrite_a_large_file_for_a_private_change(sandbox: Any) -
     same((files_with(file.parent, "leftover"), os.stat(file.path).st_mode & 0o777), ([], 0o644))
 
 
-@other_release
 def test_sync_rewrites_a_large_file_of_an_earlier_release_once_it_has_a_private_value(sandbox: Any) -> None:
-    shell, earlier = Shell(sandbox), os.path.join(older_programs(VERSION_1_1), "changeagent")
-    file = large_targets(shell, earlier)[1]
+    shell = Shell(sandbox, Case(sandbox, "1.1.0-large-copy").start())
+    file = Target(sandbox, shell.node, "keys.db", True)
     file.once()
     check(files_with(file.parent, "leftover"), "a file without a private value was rewritten")
-    for value, earlier_runs, is_rewritten in ("1", False, True), ("2", False, False), ("3", True, True):
+    for value, is_rewritten in ("1", True), ("2", False):
         leave_in_free_pages(file.path, "leftover")
-        if earlier_runs:
-            shell.put("app/plain", value)
-            execute(earlier, *file.argv("--once")[1:], code=0)
-            leave_in_free_pages(file.path, "leftover")
-        else:
-            shell.put("app/key", value, *PRIVATE)
+        shell.put("app/key", value, *PRIVATE)
         file.once()
         same((value, not files_with(file.parent, "leftover")), (value, is_rewritten))
+
+
+def test_sync_rewrites_a_large_private_file_that_an_earlier_release_has_changed(sandbox: Any) -> None:
+    file = Target(sandbox, Case(sandbox, "1.1.0-large-private-copy").start(), "keys.db", True)
+    check(files_with(file.parent, "leftover"), "the fixture has no leftovers")
+    file.once()
+    same(files_with(file.parent, "leftover"), [])
 
 
 SLOW_MIRRORS = {
@@ -314,25 +305,12 @@ def test_a_node_mirror_repeats_a_rewrite_that_has_failed(sandbox: Any) -> None:
     wait_erased([root], "hunter")
 
 
-@other_release
 def test_mirrors_erase_leftovers_at_the_start_without_a_cluster(sandbox: Any) -> None:
     need_library()
-    older_programs(VERSION_1_0)
-    shell, roots = Shell(sandbox), [sandbox.dir + "/python", sandbox.dir + "/node"]
-    shell.put("app/key", "hunter1", *PRIVATE)
-    mirrors = [start_mirror(shell, language, VERSION_1_0) for language in ("python", "node")]
+    node, roots = Case(sandbox, "1.0.0-mirrors").node, [sandbox.dir + "/python", sandbox.dir + "/node"]
     files = [root + "/cache" for root in roots]
-    wait_stored(files, "hunter1")
-    shell.put("app/key", "current", *PRIVATE)
-    wait_stored(files, "current")
-    shell.put("app/plain", "later")  # once this is being written, the previous state is complete
-    wait_stored(files, "later")
-    for mirror in mirrors:
-        mirror.kill()
-        mirror.wait(PATIENCE_S)
-    shell.node.kill()
-    wait_stored(files, "hunter1")
+    check(all(files_with(file, "hunter1") for file in files), "the fixture has no leftovers")
     for language in "python", "node":
-        start_mirror(shell, language)
+        start_mirror(sandbox, node, language)
     wait_erased(roots, "hunter")
     wait_stored(files, "current")

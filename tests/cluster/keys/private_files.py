@@ -18,7 +18,6 @@ from kit.files import write_files
 from kit.harness import ROOT, check, tool
 from kit.keys import trim
 from kit.node_library import NODE_LIBRARY, need_library
-from kit.nodes import wait_level
 from kit.python_library import LIBRARY
 from kit.shell import Shell, publish, same
 
@@ -336,7 +335,6 @@ def test_a_renewal_that_would_lock_its_machine_out_is_not_published(sandbox: Any
 
 def test_a_file_that_returns_after_a_trim_is_private_again(sandbox: Any) -> None:
     shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", dict.fromkeys(["0", "a", "z"], "hunter1"))
-    wait_level(shell.node, 9)
     publish(shell, source, "t/", "--private", "0", "--private", "z")
     publish(shell, write_files(sandbox.dir + "/other", {"b": ""}), "t/", "--delete")
     shell.put("other", "")

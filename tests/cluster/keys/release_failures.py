@@ -10,13 +10,15 @@ from typing import Any
 
 import msgpack
 from kit.backups import restore_in_place
-from kit.commands import command
+from kit.commands import CHANGEAGENT, command
+from kit.copies import Copies
 from kit.files import text_of
 from kit.gate import Gate
-from kit.harness import TESTS, Sandbox, check, tool, wait_for
+from kit.harness import ROOT, TESTS, Sandbox, check, long_only, tool, wait_for
+from kit.node_library import need_library
 from kit.nodes import cluster_and_leader, wait_level
 from kit.releases import LEVEL
-from kit.stages import Fleet, Machine, staged, start_fleet, version
+from kit.stages import HOOK, Fleet, Machine, staged, start_fleet, version
 
 V1, V2, V3 = version("v1"), version("v2"), version("v3")
 
@@ -282,3 +284,56 @@ def test_each_decision_rests_on_linearizable_reads(sandbox: Sandbox) -> None:
     machine.check_linearizable("sync")
     for recorder in machine, commands:
         recorder.close()
+
+
+@long_only
+def test_readers_that_take_no_part_see_only_promoted_versions(sandbox: Sandbox) -> None:
+    need_library()
+    fleet = start_fleet(sandbox)
+    copies = Copies(sandbox, ROOT, [fleet.endpoint])
+
+    def check_readers(name: str) -> None:
+        """A change outside the prefix shows that the readers have caught up."""
+        fleet.run("rollout", fleet.run("put", "x", "--key", "other").stdout.strip(), "--consumers", "copy.*",
+                  "--expect", "4", "--wait", "1m")
+        copies.wait_files(version(name))
+        value = fleet.run("get", "app/0-first", "--raw").stdout
+        check(value == name + "\n", "get returns %r" % value)
+    check_readers("v1")
+    fleet.publish(version("bad", "fails-health"), *staged(), code=1)
+    check_readers("v1")
+    for name, action in ("aborted", "abort"), ("v2", "promote"):
+        fleet.publish(version(name), *staged(), "--no-promote")
+        for machine in fleet.machines:
+            machine.wait_live(version(name))
+        check_readers("v1")
+        fleet.release(action)
+    check_readers("v2")
+    for mirror in "python", "node":
+        states = map(json.loads, text_of(copies.path(mirror + ".out")).splitlines())
+        seen = {row["data"] for state in states for row in state["state"]}
+        check(seen == {"v1\n", "v2\n"}, "the mirror for %s has seen %s" % (mirror, seen))
+    check(len(copies.tree.versions()) == 2, "sync has built %s" % copies.tree.versions())
+
+
+@long_only
+def test_an_anonymous_sync_never_switches_to_part_of_a_large_publish(sandbox: Sandbox) -> None:
+    fleet, large = start_fleet(sandbox, []), version("v2", is_large=True)
+    whole, below, log = fleet.add("edge.whole"), fleet.home / "below", fleet.home / "edge.log"
+    fleet.publish(version("v1", "d0/0"))
+    environment = dict(os.environ, MACHINE=whole.name, EVENTS=str(fleet.home / "events"))
+    whole.process = sandbox.run([CHANGEAGENT, "sync", "app/", "live", "--reload", HOOK % "reload",
+                                 "-e", fleet.endpoint], cwd=whole.home, stderr=log, env=environment)
+    sandbox.run([CHANGEAGENT, "sync", "app/d0/", below, "-e", fleet.endpoint], stderr=log)
+    whole.check_reloads("v1")
+    wait_for("the subdirectory", below.exists)
+
+    fleet.kill_behind_marker(large)
+    for marker in "app//incomplete", "app/d0//incomplete":
+        wait_for("sync to reject " + marker, lambda: marker in text_of(log))
+    check(whole.files() == version("v1", "d0/0") and (below / "0").read_bytes() == b"", "a part is live")
+    fleet.publish(large, "--large")
+    whole.wait_live(large)
+    whole.check_reloads("v1", "v2")
+    wait_for("the subdirectory", lambda: (below / "0").read_bytes() == b"v2\n")
+    check(len(os.listdir(below)) == sum(name.startswith("d0/") for name in large), "the subdirectory is incomplete")

@@ -6,14 +6,15 @@ import subprocess
 from typing import Any
 
 from kit.clocks import set_clock, start_with_clock
-from kit.commands import command
+from kit.commands import check_exit, command
 from kit.consumers import NamedWatch, consumer_rows, report, report_many, try_report
 from kit.credentials import expect_done, patient_node, sign
 from kit.files import write_files
-from kit.harness import Sandbox, check, tool, wait_for, wait_leader
-from kit.nodes import wait_level
-from kit.releases import LEVEL5, older_programs, other_release, start_with
+from kit.fixtures import Case
+from kit.harness import Sandbox, check, tool, wait_for
+from kit.nodes import restart_node, wait_level
 from kit.shell import Shell
+from kit.stored_state import as_json, check_contains
 
 
 class Fleet:
@@ -22,7 +23,6 @@ class Fleet:
     def __init__(self, sandbox: Sandbox) -> None:
         self.node = patient_node(sandbox)
         operator = self.node.operator
-        wait_for("level 7", lambda: operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
         self.history = operator.ask("hello", certificate=operator.fields["certificate"])["history"]
         self.node.run("operator", "put", "x", "--key", "app/a")
 
@@ -117,13 +117,13 @@ def test_names_do_not_expire_while_the_cluster_is_down(sandbox: Sandbox) -> None
     def restart(ahead_s: int) -> None:
         node.stop()
         start_with_clock(node, ahead_s)
-        wait_level(node, 7)
+        wait_level(node)
 
     def names() -> list[str]:
         return [row["name"] for row in consumer_rows(node)]
     node, = sandbox.cluster(1, start=False).nodes
     start_with_clock(node, 0)
-    wait_level(node, 7)
+    wait_level(node)
     report(node, "edge.running", prefix="app/", expire_s=3600)
     report(node, "edge.gone", prefix="app/", expire_s=600)
     set_clock(node, 1000)
@@ -196,7 +196,7 @@ def test_only_consumers_of_the_prefix_count_and_a_large_failure_is_short(sandbox
 
 def test_a_watch_announces_itself_keeps_its_name_alive_and_signs_off(sandbox: Sandbox) -> None:
     shell = Shell(sandbox)
-    node, change = wait_level(shell.node, 7), shell.put("app/a", "1")
+    node, change = shell.node, shell.put("app/a", "1")
     report(node, "edge.1", prefix="app/", position=change)
     watch = NamedWatch(sandbox, node, "edge.1", "app/", "3600")
     watch.run(b"flush")
@@ -219,37 +219,14 @@ def test_a_watch_announces_itself_keeps_its_name_alive_and_signs_off(sandbox: Sa
     wait_for("the name to expire", lambda: consumer_rows(node) == [], every=0.2)
 
 
-@other_release
-def test_reports_before_and_after_the_upgrade_to_level_7(sandbox: Sandbox) -> None:
-    cluster = sandbox.cluster(2, start=False)
-    old, new = cluster.nodes
-    start_with(older_programs(LEVEL5), [old])
-    start_with(tool.BIN, [new])
-    wait_leader(cluster.nodes)
-    wait_level(old)
-    wait_level(new)
-
-    def run(programs: str, node: Any, *words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([os.path.join(programs, "changeagent"), "-e", node.places()["api"], *words],
-                              capture_output=True, text=True, check=False, timeout=100)
-
-    run(tool.BIN, new, "put", "x", "--key", "app/a")
-    for name, node in ("edge.old", old), ("edge.new", new):
-        NamedWatch(sandbox, node, name, "app/", "3600").run(b"flush", b"next 1", b"live 1", b"flush", b"ack", b"flush")
-    check(try_report(new, "edge.x", prefix="", expire_s=60)["error"] == "E_UNSUPPORTED", "below level 7")
-    done = run(tool.BIN, old, "rollout", "1", "--prefix", "app/")
-    check(done.stdout == "2 of 2 have change 1\n" and "run 0.4.0 or later" in done.stderr, "%r" % done)
-    rows = consumer_rows(new)
-    old.stop()
-    old.start()
-    check(consumer_rows(wait_level(old, 7)) == rows == consumer_rows(wait_level(new, 7)), "the rows have changed")
-
-    report(old, "edge.new", prefix="app/", position=1, expire_s=3600)
-    check(try_report(old, "edge.x", prefix="app/", sender="host")["error"] == "E_DENIED", "it was not rejected")
-    rows = consumer_rows(old)
-    new.stop()
-    new.start()
-    check(consumer_rows(wait_level(new, 7)) == rows and len(rows) == 3, "the rows differ after a restart")
-    for node in old, new:
-        done = run(older_programs(LEVEL5), node, "rollout", "1")
-        check(done.returncode == 4 and "edge.x@host" in done.stdout, "%r" % done)
+def test_the_reports_of_0_3_0_continue(sandbox: Sandbox) -> None:
+    case = Case(sandbox, "0.3.0-reports")
+    node = case.start()
+    check_contains(as_json(consumer_rows(node)), case.record["rows"], "rows")
+    check(command(node, "rollout", "1", "--prefix", "app/") == "2 of 2 have change 1\n", "the reports do not count")
+    report(node, "edge.new", prefix="app/", position=1, expire_s=3600)
+    check(try_report(node, "edge.x", prefix="app/", sender="host")["error"] == "E_DENIED", "it was not rejected")
+    rows = consumer_rows(node)
+    restart_node(node)
+    check(consumer_rows(node) == rows and len(rows) == 3, "the rows differ after a restart")
+    check("edge.x@host" in check_exit(node, "rollout", "1", code=4), "the rejected name is not shown")

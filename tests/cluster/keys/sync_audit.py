@@ -27,7 +27,7 @@ FILES = {"a": "1", "b": "two", "d/c": "three", "d.e": "four"}
 class Machine(Target):
     def __init__(self, sandbox, *flags, audit="100ms"):
         _, node, _ = node_and_model(sandbox)
-        super().__init__(sandbox, wait_level(node, 9), "live")
+        super().__init__(sandbox, wait_level(node), "live")
         self.home, self.live = pathlib.Path(sandbox.dir), pathlib.Path(self.path)
         self.flags = ("--consumer", "edge.1", "--audit-interval", audit, *flags)
         self.publish(FILES)

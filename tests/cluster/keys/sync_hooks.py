@@ -140,7 +140,7 @@ def test_sync_keeps_the_shortest_time_between_reloads(sandbox):
 
 def test_sync_reports_which_files_are_live_after_a_failed_reload(sandbox):
     _, node, model = node_and_model(sandbox)
-    wait_level(node, 7)
+    wait_level(node)
     good = put_files(model, node, {"a": b"good"})
     target = Target(sandbox, node, "live")
     flags = "--consumer", "edge.1", "--reload", "grep good $CHANGEAGENT_DIR/a", "--check", "test -s $CHANGEAGENT_DIR/a"
@@ -155,7 +155,7 @@ def test_sync_reports_which_files_are_live_after_a_failed_reload(sandbox):
 
 def test_sync_signs_off_and_its_name_expires(sandbox):
     _, node, model = node_and_model(sandbox)
-    wait_level(node, 7)
+    wait_level(node)
     put_files(model, node, {"a": b"1"})
     stopped = Target(sandbox, node, "stopped").start("--consumer", "stopped", "--expire", "1h")
     killed = Target(sandbox, node, "killed").start("--consumer", "killed", "--expire", "3s")

@@ -181,7 +181,7 @@ def test_sync_reports_a_marker_that_stays_for_a_minute(sandbox):
 
 def test_a_start_behind_a_marker_does_not_acknowledge_a_state_that_was_rejected(sandbox):
     _, node, model = node_and_model(sandbox)
-    wait_level(node, 7)
+    wait_level(node)
     target, flags = Target(sandbox, node, "live"), ("--consumer", "m", "--check", "! grep -q typo $CHANGEAGENT_DIR/a")
     good = put_files(model, node, {"a": b"1"})
     target.once(*flags)

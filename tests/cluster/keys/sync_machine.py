@@ -6,10 +6,10 @@ import sqlite3
 import struct
 
 from kit.files import files_in, read_bytes, text_of
+from kit.fixtures import Case
 from kit.harness import PATIENCE_S, Skipped, check, wait_for
 from kit.keys import node_and_model, try_put
 from kit.machine import isolate, libc
-from kit.releases import LEVEL5, older_programs, other_release
 from kit.sync import PREFIX, Target, put_files
 
 PRIVATE = {"changeagent-private": "true"}
@@ -151,18 +151,11 @@ def test_sync_collects_orphans_as_the_first_process_of_a_container(sandbox):
     check(outer.wait(PATIENCE_S) == 0, text_of(target.log))
 
 
-@other_release
-def test_sync_continues_with_the_files_of_the_earlier_release(sandbox):
-    earlier = os.path.join(older_programs(LEVEL5), "changeagent")
-    _, node, _ = node_and_model(sandbox)
+def test_sync_protects_the_private_values_in_the_files_of_0_3_0(sandbox):
+    node = Case(sandbox, "0.3.0-private-copies").start()
+    Target(sandbox, node, "public").once("--check", "false", prefix=PREFIX + "d/")  # no new version is built
     live, database = Target(sandbox, node, "live"), Target(sandbox, node, "db", sqlite=True)
-    put(node, "d/a", b"1", {})
-    for target in live, database:
-        target.once(executable=earlier)
-    live.once("--check", "false")
-    put(node, "key", SECRET, PRIVATE)
     for target, path in (live, os.path.join(live.path, "key")), (database, database.path):
-        target.once(executable=earlier)
-        check(mode_of(path) == 0o644, "the earlier release knows the mark")
+        check(mode_of(path) == 0o644, "the file is private in the fixture")
         target.once()
         check(mode_of(path) == 0o600 and target.files() == {"d/a": b"1", "key": SECRET}, "%r" % target.files())

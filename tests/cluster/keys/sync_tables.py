@@ -6,9 +6,12 @@ import sqlite3
 import subprocess
 
 import pytest
+from kit.commands import CHANGEAGENT, execute
+from kit.fixtures import Case
 from kit.harness import check
 from kit.keys import try_put
-from kit.releases import VERSION_1_4, older_programs
+from kit.nodes import one_node, wait_level
+from kit.releases import older_node, older_programs
 from kit.shell import same
 from kit.sync_tables import Tenant
 
@@ -246,18 +249,8 @@ def test_edits_are_rejected_or_undone(sandbox):
         tenant.check_tables()
 
 
-def test_the_file_remembers_the_flag_and_keeps_an_earlier_release_out(sandbox):
-    tenant = Tenant(sandbox)
-
-    def run_earlier():
-        argv = [os.path.join(older_programs(VERSION_1_4), "changeagent"), *tenant.argv("--once")[1:]]
-        return subprocess.run(argv, capture_output=True, check=False, timeout=100).returncode
-
-    def content():
-        with open(tenant.path, "rb") as file:
-            return file.read()
-    tenant.put({"price/1": {"eur": 1}})
-    same(run_earlier(), 0)
+def test_a_file_of_1_4_0_gets_tables_and_remembers_the_flag(sandbox):
+    tenant = Tenant(sandbox, node=Case(sandbox, "1.4.0-rows").start())
     schema = tenant.query("SELECT * FROM sqlite_master")
     tenant.put({"price/2": {"eur": 2}})
     tenant.once()
@@ -266,9 +259,7 @@ def test_the_file_remembers_the_flag_and_keeps_an_earlier_release_out(sandbox):
     tenant.once("--tables")
     tenant.query("DROP TRIGGER no_download")
     tenant.check_tables()
-    before = content()
     tenant.put({"price/3": {"eur": 3}})
-    check(run_earlier() != 0 and content() == before, "the earlier release has written the file")
     tenant.once()
     same(tenant.query("SELECT sum(eur) FROM price"), [(6,)])
     tenant.once("--tables", "--no-tables", code=2)
@@ -276,9 +267,22 @@ def test_the_file_remembers_the_flag_and_keeps_an_earlier_release_out(sandbox):
     tenant.once()
     same(tenant.query("SELECT * FROM sqlite_master"), schema)
     tenant.put({"price/4": {"eur": 4}})
-    same(run_earlier(), 0)
+    tenant.once()
     tenant.once("--tables")
     tenant.check_tables()
+
+
+def test_the_earlier_release_and_this_one_take_turns_with_the_tables(sandbox):
+    """Each also works with a node of the other."""
+    programs = [os.path.join(older_programs(), "changeagent"), CHANGEAGENT]
+    for number, node in enumerate([wait_level(older_node(sandbox)), one_node(sandbox)]):
+        tenant = Tenant(sandbox, os.path.join(sandbox.dir, str(number)), node)
+        for turn, program in enumerate(programs * 2):
+            tenant.put({"price/%d" % turn: {"eur": turn}, "price/last": {"eur": 10}, "t%d/a" % turn: {"n": turn}})
+            execute(program, *tenant.argv("--once", *["--tables"] * (turn == 0))[1:], code=0)
+            tenant.check_tables()
+        same(tenant.query("SELECT sum(eur) FROM price"), [(16,)])
+        programs.reverse()
 
 
 @pytest.mark.parametrize("journal", ["delete", "wal"])

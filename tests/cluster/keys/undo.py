@@ -5,7 +5,7 @@ from kit.commands import cli, command
 from kit.credentials import Key, Node, open_cluster
 from kit.files import write_files
 from kit.gate import Gate
-from kit.harness import check, wait_for
+from kit.harness import check
 from kit.keys import trim
 from kit.shell import Shell, head, publish, same
 from kit.stages import start_fleet, version
@@ -116,7 +116,6 @@ def test_a_job_with_a_certificate_does_not_undo_the_publish_of_another_team(sand
     def sign(name, *flags):
         cli("authority", "sign", node.authority.dir, "client", name, *flags)
     node = Node(sandbox)
-    wait_for("names of writers", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
     for name in "pipeline", "team", "colleague":
         sign(name, "--read-keys", "t/", "--write-keys", "t/")
     check_shared_prefix(sandbox, node.run, lambda: sign("pipeline", "--new-key"))

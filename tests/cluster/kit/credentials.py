@@ -11,7 +11,7 @@ from kit.clocks import start_with_clock
 from kit.commands import CHANGEAGENT, CHANGEAGENTD, cli, execute
 from kit.files import read_text
 from kit.harness import PATIENCE_MS, check, tool, wait_for, wait_leader
-from kit.nodes import feature_level
+from kit.nodes import wait_serving
 
 
 class Authority:
@@ -52,8 +52,6 @@ class Node:
                     stderr=os.path.join(sandbox.dir, "n1.log"))
         self.operator = Client(self, "operator")
         wait_for("a leader", lambda: self.operator.ask("status").get("ready"), every=0.05)
-        wait_for("feature level 5",
-                 lambda: self.operator.ask("settings").get("settings", {}).get("cluster.feature_level", 0) >= 5)
 
     def run(self, name, *words, code=0):
         return cli(*words, code=code, CHANGEAGENT_CREDENTIALS=self.authority.file(name), CHANGEAGENT_ENDPOINTS=self.api)
@@ -155,7 +153,7 @@ def start_keyed_nodes(sandbox, count, programs=None):
         start_with_clock(node, 0)
     tool.BIN = today
     wait_leader(cluster.nodes)
-    wait_for("the feature level", lambda: all(feature_level(node) > 1 for node in cluster.nodes))
+    wait_serving(cluster.nodes)
     return authority, cluster.nodes
 
 

@@ -42,7 +42,7 @@ class Site:
     def __init__(self, sandbox: Sandbox, count: int = 1, programs: str | None = None) -> None:
         os.chdir(sandbox.dir)
         self.sandbox, self.operator = sandbox, "ca/operator.cred"
-        self.nodes = [wait_level(node, 10) for node in start_keyed_nodes(sandbox, count, programs)[1]]
+        self.nodes = [wait_level(node) for node in start_keyed_nodes(sandbox, count, programs)[1]]
         self.endpoints = ",".join(node.keyed.api for node in self.nodes)
         self.environment = dict(os.environ, CHANGEAGENT_ENDPOINTS=self.endpoints, LD_PRELOAD=SHIM + " " + HOST_SHIM,
                                 CLOCK_FILE=os.path.join(self.nodes[0].dir, "clock"))

@@ -13,7 +13,6 @@ from kit.keys import scan_values, try_put
 from kit.members import members
 from kit.nodes import wait_level
 
-LEVEL_ERASURE = 11
 SIZES = 40, 2000, 300000  # inside a page of state.db, only in the log, and on many pages
 SHIM = preloadable(os.path.join(os.path.dirname(os.path.dirname(LOAD)), "rigs", "shim.so"))
 MARK = re.compile(rb"<mark\d{6}>")
@@ -90,7 +89,7 @@ class Values:
 
 
 def leader_first(nodes: list[Any]) -> list[Any]:
-    leader = wait_leader([wait_level(node, LEVEL_ERASURE) for node in nodes])
+    leader = wait_leader([wait_level(node) for node in nodes])
     return sorted(nodes, key=lambda node: node is not leader)
 
 

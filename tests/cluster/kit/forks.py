@@ -2,12 +2,12 @@
 import os
 
 from kit.changes import write_many
-from kit.commands import execute
-from kit.harness import ROOT, ask_until, check, load_module, status, tool, wait_leader
+from kit.commands import CHANGEAGENT, execute
+from kit.harness import ROOT, ask_until, check, load_module, status, wait_leader
 from kit.members import member
 from kit.node_library import need_library
 from kit.nodes import wait_level
-from kit.releases import LEVEL, start_with
+from kit.releases import LEVEL
 
 LANGUAGES = "c", "python", "node"
 NO_HASH = "0" * 64
@@ -49,20 +49,19 @@ def check_stopped(drivers, fork_id):
               "after %d; rebuild" % fork_id in reply["detail"], "%s: %r" % (language, reply))
 
 
-def two_sites(sandbox, programs=None, level=LEVEL):
+def two_sites(sandbox):
     """Returns a voter and a replica that have ten changes."""
-    old, new = nodes = sandbox.cluster(2, start=False).nodes
-    start_with(programs or tool.BIN, nodes)
-    wait_level(wait_leader(nodes), level)
+    old, new = nodes = sandbox.cluster(2).nodes
+    wait_level(wait_leader(nodes), LEVEL)
     member(nodes, "set", status(new)["node"], "role=replica")
     write_many(wait_leader([old]), 10, "a", key="k")
     ask_until(new.places()["api"], "head", "head_is", min_id=10)
     return old, new
 
 
-def force(node, programs=tool.BIN):
-    execute(os.path.join(programs, "changeagent"), "node", "force-new-cluster", "--data", node.data, "--yes", code=0)
-    start_with(programs, [node])
+def force(node):
+    execute(CHANGEAGENT, "node", "force-new-cluster", "--data", node.data, "--yes", code=0)
+    node.start()
     wait_leader([node])
 
 

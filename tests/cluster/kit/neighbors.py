@@ -18,7 +18,7 @@ from kit.changes import write
 from kit.credentials import Authority, fields_of
 from kit.gateway import Gateway, new_token, token_flags
 from kit.harness import PATIENCE_S, check, tool, wait_leader
-from kit.nodes import level_2
+from kit.nodes import wait_serving
 from kit.retention import set_rule
 from kit.validators import set_validator
 import msgpack
@@ -44,7 +44,7 @@ class Tenants:
         self.cluster.up()
         self.leader = wait_leader(self.cluster.nodes)
         self.endpoint = endpoints[self.leader.name]
-        level_2(self.cluster.nodes)
+        wait_serving(self.cluster.nodes)
         self.credentials, self.tokens, lines = {}, {}, []
         for name in ("busy", "quiet"):
             self.credentials[name] = fields_of(self.authority.client(name, [name + "/*"], [name + "/*"]))

@@ -12,6 +12,7 @@ from kit.files import read_text
 from kit.harness import PATIENCE_S, ask, ask_until, check, now_us, probe_status, status, tool, wait_for, wait_leader
 
 PAUSE_S = 5
+SERVED_LEVEL = 15  # below this feature level, a node answers reads and puts with E_NOT_READY
 LINEAR = "linearizable"
 
 
@@ -34,10 +35,9 @@ def feature_level(node):
     return ask_until(node.places()["api"], "settings", "settings_are")["settings"]["cluster.feature_level"]
 
 
-def level_2(nodes):
-    """Every node knows that the feature level is 2."""
+def wait_serving(nodes):
     for node in nodes:
-        wait_level(node, 2)
+        wait_level(node)
 
 
 def now_at(node):
@@ -143,8 +143,8 @@ def readers_of(nodes):
     return [Reader(node) for node in nodes]
 
 
-def wait_level(node, level=5):
-    """Waits until the cluster has at least this feature level, and returns the node."""
+def wait_level(node, level=SERVED_LEVEL):
+    """Waits until the node has at least this feature level, and returns it. By default, it then serves clients."""
     wait_for("feature level %d" % level, lambda: feature_level(node) >= level)
     return node
 
@@ -157,8 +157,7 @@ def one_node(sandbox, extra=None):
 def cluster_and_leader(sandbox, count=3, extra=None):
     """Starts a cluster, and returns it and its leader when all features can be used."""
     cluster = sandbox.cluster(count, extra)
-    for node in cluster.nodes:
-        wait_level(node)
+    wait_serving(cluster.nodes)
     return cluster, wait_leader(cluster.nodes)
 
 

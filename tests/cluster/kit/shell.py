@@ -6,19 +6,15 @@ import select
 import subprocess
 
 from kit.commands import CHANGEAGENT
-from kit.harness import PATIENCE_S, check, tool, wait_leader
-from kit.nodes import wait_level
-from kit.releases import start_with
+from kit.harness import PATIENCE_S, check
+from kit.nodes import one_node
 
 
 class Shell:
-    """The command line at one node."""
+    """The command line at one node, which is started unless it is given."""
 
-    def __init__(self, sandbox, programs=None):
-        cluster = sandbox.cluster(1, start=False)
-        start_with(programs or tool.BIN, cluster.nodes)
-        self.sandbox, self.node = sandbox, wait_leader(cluster.nodes)
-        wait_level(self.node, 2 if programs else 5)
+    def __init__(self, sandbox, node=None):
+        self.sandbox, self.node = sandbox, node or one_node(sandbox)
         self.argv = [CHANGEAGENT, "-e", self.node.places()["api"]]
         self.err = ""
 

@@ -18,12 +18,11 @@ Finding = dict[str, str]
 
 class Sites(Servers):
     """The voters n1 to n3, or fewer, and the replica n4 if there are four servers. Each has the configuration file of
-    docs/install.md. `programs` names the directory of a server's programs, if it runs another release. `spare` more
-    machines have no server yet, and are not in `names`."""
+    docs/install.md. `spare` more machines have no server yet, and are not in `names`."""
 
-    def __init__(self, sandbox: Sandbox, count: int, programs: dict[str, str] | None = None, spare: int = 0) -> None:
+    def __init__(self, sandbox: Sandbox, count: int, spare: int = 0) -> None:
         super().__init__(sandbox, count + spare, 3)
-        self.programs, self.flags = programs or {}, {name: [] for name in self.names}
+        self.flags = {name: [] for name in self.names}
         self.names = self.names[:count]
         self.moved = 0
         for name in self.names:
@@ -49,8 +48,7 @@ class Sites(Servers):
         return ",".join(map(self.endpoint, names))
 
     def command(self, name: str, place: str | None = None) -> list[str]:
-        program = os.path.join(self.programs[name], "changeagentd") if name in self.programs else CHANGEAGENTD
-        return ["ip", "netns", "exec", self.between.space(name), program, "--config", self.config(name),
+        return ["ip", "netns", "exec", self.between.space(name), CHANGEAGENTD, "--config", self.config(name),
                 *self.flags[name]]
 
     def stop(self, *names: str) -> None:

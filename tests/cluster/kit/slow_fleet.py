@@ -11,7 +11,7 @@ from kit.commands import CHANGEAGENT, cli, execute
 from kit.credentials import Authority
 from kit.files import directory_in, text_of, write_files
 from kit.harness import ROOT, Sandbox, check, tool, wait_for
-from kit.nodes import feature_level
+from kit.nodes import wait_level
 from kit.slow_link import SlowLink
 
 WATCHERS = os.path.join(ROOT, "build", "plain", "tests", "bench", "fleet_watchers")
@@ -46,7 +46,7 @@ class Site:
             "node": {"credentials": self.authority.file(self.node.name)},
             "api": {"keyed_listen": self.endpoint, "keyed_stream": stream}})
         cluster.up()
-        wait_for("the feature level", lambda: feature_level(self.node) >= 5)
+        wait_level(self.node)
 
     def sign(self, *words: str) -> None:
         cli("authority", "sign", self.authority.dir, *words)

@@ -5,7 +5,8 @@ import sqlite3
 
 from kit.files import text_of
 from kit.harness import check, wait_for
-from kit.keys import node_and_model, try_put
+from kit.keys import try_put
+from kit.nodes import cluster_and_leader
 from kit.shell import same
 from kit.sync import PREFIX, Target
 
@@ -21,10 +22,10 @@ def read_tables(db):
 
 
 class Tenant(Target):
-    """A node, and a file for its keys."""
+    """A file for the keys of a node, which is started unless it is given."""
 
-    def __init__(self, sandbox, parent=None):
-        self.cluster, node, _ = node_and_model(sandbox)
+    def __init__(self, sandbox, parent=None, node=None):
+        self.cluster, node = (None, node) if node else cluster_and_leader(sandbox, 1)
         self.last_id = 0
         super().__init__(sandbox, node, "acme.db", True, parent)
 

@@ -7,16 +7,14 @@ import subprocess
 from kit.commands import cli, execute
 from kit.credentials import Node
 from kit.files import write_files
-from kit.harness import Sandbox, check, tool, wait_for
+from kit.harness import Sandbox, check, tool
 from kit.manual import blocks
-from kit.releases import LEVEL
 from kit.sync import read_tree
 
 
 def test_the_commands_for_large_trees(sandbox: Sandbox) -> None:
     """The prefix was empty ten minutes ago."""
     node, files = Node(sandbox), {"city.db": random.Random(0).randbytes(5 << 20)}
-    wait_for("the last level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] == LEVEL)
     publish, rollback = next(block for block in blocks("docs/publish.md", "sh") if "--large" in block).splitlines()
     cli("authority", "sign", node.authority.dir, "client", "ci", "--read-keys", "geo/", "--write-keys", "geo/")
     os.chdir(sandbox.dir)

@@ -48,7 +48,6 @@ def start_cluster(sandbox: Sandbox) -> Node:
     for path in *HOSTS, "srv/checkpoints", "var/lib/changeagent-checkpointer":
         os.makedirs(path)
     os.symlink(os.path.abspath("n1"), "var/lib/changeagent")
-    wait_for("the level", lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= LEVEL)
     return node
 
 

@@ -11,7 +11,7 @@ from kit.commands import check_exit, endpoints_of
 from kit.files import read_text
 from kit.harness import (PATIENCE_S, ROOT, ask, ask_until, check, context, dump, has_long_form, run_tool, tool,
                          wait_for, wait_leader)
-from kit.nodes import cluster_and_leader, level_2, now_at, wait_caught_up
+from kit.nodes import cluster_and_leader, now_at, wait_caught_up, wait_serving
 from kit.stalls import Disturbed, repeated_if_disturbed
 
 
@@ -209,7 +209,7 @@ def test_a_deadline_holds_while_leaders_die(sandbox):
     codes = []
     for turn in range(sandbox.times(4, 20)):
         leader = wait_leader(cluster.nodes)
-        level_2(cluster.nodes)
+        wait_serving(cluster.nodes)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             put = pool.submit(run_tool, leader, "put", "--deadline", "2000", "turn %d" % turn, "-e", endpoints)
             time.sleep(0.004 * (turn % 5))

@@ -1,4 +1,4 @@
-"""Programs of the earlier releases beside those of today: nodes of both in one cluster, old clients, old sources."""
+"""Programs of the earlier release beside those of today: nodes of both in one cluster, old clients, old sources."""
 import functools
 import itertools
 import os
@@ -9,99 +9,66 @@ from kit import harness
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.disks import sealed_files
 from kit.files import write_file
-from kit.harness import ROOT, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
+from kit.harness import ROOT, check, run_tool, status, tool, wait_for, wait_leader
 from kit.keys import Model, scan_at, trim, try_put
-from kit.nodes import cluster_and_leader, feature_level
-from kit.releases import LEVEL, LEVEL5, LEVELS, PREVIOUS, each_release, older_programs, run_older, start_with
-import msgpack
+from kit.nodes import cluster_and_leader, feature_level, one_node, wait_level
+from kit.releases import LEVEL, OLDER, OLDER_LEVEL, older_node, older_programs, run_older, start_with
+from kit.shell import Shell, same
 
 
-def delete(node, key, txid=None):
-    """Deletes a key without naming tags. Returns the id and the tags of the deletion."""
-    api = node.places()["api"]
-    done = ask_until(api, "put", "put_done", txid=txid or os.urandom(16),
-                     born=ask_until(api, "hello", "hello_is")["born"],
-                     body=msgpack.packb({"changes": [{"key": key, "delete": True}]}))
-    return done["id"], ask_until(api, "get", "get_is", id=done["id"], min_id=done["id"])["change"]["tags"]
-
-
-@each_release()
-def test_a_cluster_is_upgraded_node_by_node(sandbox, release):
-    programs = older_programs(release)
+def test_a_cluster_is_upgraded_node_by_node(sandbox):
     cluster = sandbox.cluster(start=False)
-    start_with(programs, cluster.nodes)
-    wait_leader(cluster.nodes)
+    start_with(older_programs(), cluster.nodes)
+    wait_level(wait_leader(cluster.nodes))
     load = sandbox.load(cluster.nodes)
     sandbox.follow(cluster.nodes)
-    load.wait_progress()
-    for node in cluster.nodes[:2]:
-        node.stop()
-        node.start()
+
+    def upgrade(node):
+        load.wait_progress()
+        node.restart()
         wait_leader(cluster.nodes)
         load.wait_progress()
+    for node in cluster.nodes[:2]:
+        upgrade(node)
     leader = wait_leader(cluster.nodes)  # leadership goes from one version to the other and back
-    others = [node for node in cluster.nodes if node is not leader]
-    for node in others + [leader]:
-        endpoints = endpoints_of(cluster.nodes)
-        execute(CHANGEAGENT, "leader", "transfer", node.name, "--endpoints", endpoints, code=0)
+    for node in [node for node in cluster.nodes if node is not leader] + [leader]:
+        execute(CHANGEAGENT, "leader", "transfer", node.name, "--endpoints", endpoints_of(cluster.nodes), code=0)
         wait_for("%s to lead" % node.name, lambda node=node: status(node).get("role") == "leader")
         load.wait_progress()
-    sandbox.judge(cluster, load.stop())
-    start_again = cluster.nodes[0]  # its directory was written by both, and the older programs still open it
-    start_again.stop()
-    start_with(programs, [start_again])
-    wait_leader(cluster.nodes)
-    check(dump(start_again) == dump(cluster.nodes[2]), "the older programs read something else")
-    check(feature_level(cluster.nodes[1]) == LEVELS[release], "the feature level rose beside older programs")
-    for key in "first", "second", "kept":
-        run_older(release, "put", "on", "--key", key, "--tag", "lamps", "--endpoints", start_again.places()["api"])
-    names = {"first": os.urandom(16), "second": os.urandom(16)}
-    deleted = {key: delete(node, key, names[key]) for key, node in zip(names, cluster.nodes)}
-    inherited = ["lamps"] if LEVELS[release] >= 3 else []
-    check(all(tags == inherited for _, tags in deleted.values()), "deletions beside older programs: %r" % deleted)
-    validator = "validator", "set", "prices", "--url", "http://127.0.0.1:1/", "--tag", "none"
-    code, _, error = run_tool(cluster.nodes[1], *validator)
-    check(code == 0 if LEVELS[release] >= 2 else code == 1 and "cluster.feature_level is 2" in error,
-          "a validator beside older programs: %s" % error)
-    for node in start_again, cluster.nodes[2]:
-        node.stop()
-        node.start()
-        wait_leader(cluster.nodes)
+    check(feature_level(cluster.nodes[1]) == OLDER_LEVEL, "the feature level rose beside older programs")
+    upgrade(cluster.nodes[2])
     wait_for("the newest feature level", lambda: all(feature_level(node) == LEVEL for node in cluster.nodes))
-    for key, txid in names.items():
-        check(delete(cluster.nodes[2], key, txid) == deleted[key], "a retry after the upgrade gets another result")
-    check(delete(start_again, "kept")[1] == ["lamps"], "a key from before the upgrade passes on no tags")
-    check(run_tool(cluster.nodes[1], *validator)[0] == 0, "a validator when all are upgraded")
+    history = load.stop()
+    failed = [write for write in history if write["code"] != "ok"]
+    check(not failed, "%d writes were not acknowledged, the first with %r" % (len(failed), failed[:1]))
+    sandbox.judge(cluster, history)
 
 
-@each_release(PREVIOUS)
-def test_the_feature_level_rises_under_load(sandbox, release):
-    """The cluster begins with both releases, at the highest level that both know."""
+def test_a_cluster_begins_with_both_releases(sandbox):
+    """It uses the highest feature level that both know, until the earlier release is gone."""
     cluster = sandbox.cluster(start=False)
     old, new = cluster.nodes[0], cluster.nodes[1]
-    start_with(older_programs(release), [old])
+    start_with(older_programs(), [old])
     start_with(tool.BIN, cluster.nodes[1:])
     wait_leader(cluster.nodes)
-    wait_for("the level of that release", lambda: feature_level(new) == LEVELS[release])
+    wait_for("the level of that release", lambda: feature_level(old) == feature_level(new) == OLDER_LEVEL)
     load = sandbox.load(cluster.nodes)
     load.wait_progress()
-    old.stop()
-    old.start()
+    old.restart()
     wait_for("the newest feature level", lambda: feature_level(new) == LEVEL)
     load.wait_progress()
     sandbox.judge(cluster, load.stop())
 
 
-@each_release(LEVEL5)
-def test_snapshots_go_both_ways(sandbox, release):
+def test_snapshots_go_both_ways(sandbox):
     """Each has a sealed segment, a trimmed beginning, tags, deleted keys and values that are only in the log."""
-    for sender, receiver in itertools.permutations((older_programs(release), tool.BIN)):
+    for sender, receiver in itertools.permutations((older_programs(), tool.BIN)):
         options = {"catchup_entries": 16, "catchup_rate": 0}  # with a rate, a log that grows fast is sent as entries
         cluster, model = sandbox.cluster(extra={"consensus": options}, start=False), Model()
         *others, late = cluster.nodes
         start_with(sender, others)
         start_with(receiver, [late])
-        wait_for("the level of that release", lambda: feature_level(late) == LEVELS[release])
+        wait_for("the level of that release", lambda: feature_level(late) == OLDER_LEVEL)
         late.stop()
         leader = wait_leader(others)
         for number in range(100):
@@ -123,40 +90,51 @@ def test_snapshots_go_both_ways(sandbox, release):
         cluster.kill_all()
 
 
-@each_release()
-def test_older_clients_work_with_nodes_of_today(sandbox, release):
-    older = functools.partial(run_older, release)
-    cluster = sandbox.cluster(count=1)
-    node = cluster.nodes[0]
-    wait_leader([node])
+def test_older_clients_work_with_nodes_of_today(sandbox):
+    node = one_node(sandbox)
     endpoint = ("--endpoints", node.places()["api"])
-    older("put", "hello", "--tag", "greetings", "--key", "first", "--header", "a=b", *endpoint)
-    check("hello" in older("get", "--key", "first", "-o", "json", *endpoint), "get shows something else")
-    older("put", "--lines", *endpoint, input="one\ntwo\n")
-    older("cluster", "config", "set", "retention.min_records=1000", *endpoint)
-    older("holder", "set", "reader", "--from", "2", *endpoint)
-    older("rule", "set", "audit/*", "--keep", "1d", *endpoint)
+    run_older("put", "hello", "--tag", "greetings", "--key", "first", "--header", "a=b", *endpoint)
+    check("hello" in run_older("get", "--key", "first", "-o", "json", *endpoint), "get shows something else")
+    run_older("put", "--lines", *endpoint, input="one\ntwo\n")
+    run_older("cluster", "config", "set", "retention.min_records=1000", *endpoint)
+    run_older("holder", "set", "reader", "--from", "2", *endpoint)
+    run_older("rule", "set", "audit/*", "--keep", "1d", *endpoint)
     for words in (("list",), ("scan",), ("count",), ("head",), ("status", "--all"), ("member", "list"),
                   ("holder", "list"), ("rule", "list"), ("client", "list"), ("follow", "--since", "0", "-n", "3")):
-        shown = older(*words, "-o", "json", *endpoint)
+        shown = run_older(*words, "-o", "json", *endpoint)
         code, today, said = run_tool(node, *words, "-o", "json")
         check(code == 0 and bool(shown) == bool(today), "%r: %r and %r %s" % (words, shown, today, said))
-    check(delete(node, "first")[1] == ["greetings"], "the deletion has no tags")
+    deleted = run_older("delete", "first", *endpoint).strip()
+    check("greetings" in run_older("get", deleted, "-o", "json", *endpoint), "the deletion has no tags")
     path, today = os.path.join(sandbox.dir, "dump.ndjson"), run_tool(node, "dump")[1]
     untimed = functools.partial(re.sub, '"time":"[^"]*",', "")
-    check(untimed(older("dump", *endpoint)) == untimed(today), "the dumps differ")
+    check(untimed(run_older("dump", *endpoint)) == untimed(today), "the dumps differ")
     write_file(path, today)
-    check("sound: 4 changes" in older("verify", path), "a dump of today is not read")
+    check("sound: 4 changes" in run_older("verify", path), "a dump of today is not read")
 
 
-@each_release()
-def test_a_program_written_for_the_older_library_builds_and_runs(sandbox, release):
-    older_programs(release)
+def test_the_command_line_works_with_an_older_node(sandbox):
+    shell = Shell(sandbox, wait_level(older_node(sandbox)))
+    first = shell.put("app/a", "1", "--tag", "t", "--ttl", "1h")
+    shell.put("app/b", "2", "--if-prefix", "app/=%d" % first)
+    shell.fails(9, "E_PRECONDITION", "put", "3", "--key", "app/b", "--if-prefix", "app/=%d" % first)
+    same(shell.ids("list", "--key", "app/a"), [first])
+    same(shell.ids("follow", "--consumer", "reader", "--tag", "t", "--count", "1"), [first])
+    shell.run("rollback", "app/", "--to", first, "--yes")
+    same(list(shell.state()), ["app/a"])
+    shell.run("lock", "job", "--", "true")
+    check("synced" in shell.run("watch", "app/", "--once"), "the watch has no state")
+    check("reader" in shell.run("consumer", "list"), "the consumer is not listed")
+    shell.run("doctor")
+
+
+def test_a_program_written_for_the_older_library_builds_and_runs(sandbox):
+    older_programs()
     cluster, _ = cluster_and_leader(sandbox, count=1)
     program = os.path.join(sandbox.dir, "load")
     libraries = ["-lczmq", "-lzmq", "-lsodium", "-lsqlite3", "-lm"]
     subprocess.run(["gcc", "-std=gnu23", "-D_GNU_SOURCE", "-I", ROOT, "-pthread", "-o", program,
-                    os.path.join(release, "tests", "cluster", "kit/load.c" if LEVELS[release] > 5 else "load.c"),
+                    os.path.join(OLDER, "tests", "cluster", "kit", "load.c"),
                     os.path.join(ROOT, "build", "plain", "libinternal.a"), *libraries], check=True)
     today, harness.LOAD = harness.LOAD, program
     try:

@@ -34,7 +34,7 @@ def reject_a_change(node):
 def test_a_follower_with_a_fast_clock_hides_no_machine(sandbox):
     leader, follower, _ = nodes = cluster_with_clocks(sandbox)
     lead(nodes, leader)
-    wait_level(leader, 7)
+    wait_level(leader)
     set_clock(follower, HOUR)
     with excused_if(lambda: wait_leader(nodes) is not leader):  # as the leader, it would set the time of the log
         change = reject_a_change(leader)
@@ -45,7 +45,7 @@ def test_a_follower_with_a_fast_clock_hides_no_machine(sandbox):
 
 def test_a_command_with_a_wrong_clock_uses_the_time_of_the_cluster(sandbox):
     node = one_node(sandbox)
-    wait_level(node, 7)
+    wait_level(node)
     change = reject_a_change(node)
     done = run_shifted(sandbox, node, 3 * HOUR, "rollout", change, "--seen-within", "2h")
     check(done.returncode == 1 and "edge.bad" in done.stdout, "--seen-within: %r" % done)

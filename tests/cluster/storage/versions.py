@@ -5,14 +5,13 @@ import os
 import shutil
 import sqlite3
 import subprocess
-import time
 import unittest.mock
 
 from kit.backups import launch, wait_history
 from kit.clocks import SHIM, set_clock
 from kit.commands import CHANGEAGENT as COMMAND, CORRUPT, cli as run
 from kit.enrollment import HOST_SHIM, WAIT, stop
-from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
+from kit.fixtures import extract, fixtures, record_of, seconds_until, start_at_its_time, unpack
 from kit.harness import (PATIENCE_S, ask_until, check, dump, has_long_form, log_of, put_until_done, status, tool,
                          wait_for, wait_leader)
 from kit.members import empty_cluster, make_node, members
@@ -77,13 +76,18 @@ def test_the_backup_of_every_release_is_restored(sandbox):
         record, backup = record_of(archive), extract(sandbox, archive, "backup")
         node = make_node(empty_cluster(sandbox), "n1")
         run("verify", backup)
-        set_clock(node, record["time"] - int(time.time()) + 10)
+        set_clock(node, seconds_until(record))
         with unittest.mock.patch.dict(os.environ, LD_PRELOAD=SHIM, CLOCK_FILE=os.path.join(node.dir, "clock")):
             launch(sandbox, node, "--restore", backup)
-        old, new = record["state"]["history"], wait_history(node)
-        check(new != old, "the restore did not start a new history")
-        check_state(node, json.loads(json.dumps(record).replace(old, new)))
+        new = wait_history(node)
+        if "state" in record:
+            check(new != record["state"]["history"], "the restore did not start a new history")
+            check_state(node, json.loads(json.dumps(record).replace(record["state"]["history"], new)))
+        else:
+            rows = dump(node)
+            check((len(rows), rows[-1]["hash"]) == (record["last_id"], record["chain"]), "%s differs" % archive)
         check(put_until_done(node.places()["api"], "one more")["id"] == record["last_id"] + 1, "the next id")
+        node.kill()
 
 
 def test_the_enrolled_machine_of_every_release_is_still_known(sandbox):
