@@ -117,7 +117,7 @@ def test_the_command_line_works_with_an_older_node(sandbox):
     shell = Shell(sandbox, wait_level(older_node(sandbox)))
     first = shell.put("app/a", "1", "--tag", "t", "--ttl", "1h")
     shell.put("app/b", "2", "--if-prefix", "app/=%d" % first)
-    shell.fails(9, "E_PRECONDITION", "put", "3", "--key", "app/b", "--if-prefix", "app/=%d" % first)
+    shell.fails(10, "E_PRECONDITION", "put", "3", "--key", "app/b", "--if-prefix", "app/=%d" % first)
     same(shell.ids("list", "--key", "app/a"), [first])
     same(shell.ids("follow", "--consumer", "reader", "--tag", "t", "--count", "1"), [first])
     shell.run("rollback", "app/", "--to", first, "--yes")
