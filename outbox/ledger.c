@@ -12,18 +12,11 @@
 #define MAY(privilege) "has_table_privilege(to_regclass('changeagent.rejected'), '" privilege "')"
 #define ROW_COLUMNS "xid, id, type, key, delete, tags, headers, ctype, data, data_bytes"
 
-/* PostgreSQL rejects every update of a published table that has no replica identity. */
+/* The cast fails if there is no schema at all, which needs other advice. */
 static const char read_schema[] =
-    "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'changeagent.relay'::regclass "
-    "AND attname = 'sent'), "
+    "SELECT " IS_SCHEMA_OLDER ", "
     "(" MAY("SELECT") " AND " MAY("INSERT") " AND " MAY("UPDATE") ") IS TRUE, "
-    "EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('changeagent.rejected') "
-    "AND (relreplident = 'f' OR pg_get_replica_identity_index(oid) IS NOT NULL)) "
-    "OR NOT EXISTS (SELECT FROM pg_publication_tables JOIN pg_publication USING (pubname) "
-    "WHERE pubupdate AND schemaname = 'changeagent' AND tablename = 'rejected'), "
-    "EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'changeagent.relay'::regclass "
-    "AND attname = 'dropped' AND has_table_privilege(attrelid, 'SELECT') "
-    "AND has_table_privilege(attrelid, 'UPDATE'))";
+    "'changeagent.relay'::regclass";
 /* After a dump without data there are only triggers, which pg_depend finds by an index. */
 static const char find_tables[] =
     "SELECT CASE WHEN pg_relation_size(to_regclass('changeagent.published')) > 0 "
@@ -72,10 +65,9 @@ enum err ledger_read(struct database *database)
 {
     struct ledger *ledger = &database->ledger;
     TRY(database_run(database, read_schema, 0, NULL));
-    ledger->has_columns = *PQgetvalue(database->result, 0, 0) != 0;
+    if (*PQgetvalue(database->result, 0, 0) != 0)
+        return database_fail_for_older_schema(database);
     ledger->may_park = *PQgetvalue(database->result, 0, 1) != 0;
-    ledger->may_supersede = ledger->may_park && *PQgetvalue(database->result, 0, 2) != 0;
-    ledger->knows_repairs = *PQgetvalue(database->result, 0, 3) != 0;
     ledger->is_known = true;
     TRY(database_begin(database));
     TRY(database_read_policies(database));
@@ -83,11 +75,8 @@ enum err ledger_read(struct database *database)
     ledger->parked = 0;
     TRY(database_read_sent(database));
     TRY(time_a_row(database));
-    if (ledger->knows_repairs) {
-        TRY(database_run(database, read_identity, 0, NULL));
-        snprintf(ledger->identity, sizeof ledger->identity, "%s",
-                 PQgetvalue(database->result, 0, 0));
-    }
+    TRY(database_run(database, read_identity, 0, NULL));
+    snprintf(ledger->identity, sizeof ledger->identity, "%s", PQgetvalue(database->result, 0, 0));
     if (ledger->may_park) {
         TRY(database_run(database, count_parked, 0, NULL));
         ledger->parked = database_number(database->result, 0, 0);
@@ -101,7 +90,7 @@ enum err ledger_record_verdict(struct database *database, const char *cursor, bo
     struct ledger *ledger = &database->ledger;
     char id[24];
     snprintf(id, sizeof id, "%" PRIu64, shared_id);
-    if (ledger->has_columns && strcmp(cursor, ledger->sent) != 0) {
+    if (strcmp(cursor, ledger->sent) != 0) {
         TRY(database_begin(database));
         TRY(database_run(database, write_verdict, 3,
                          (const char *const[]){ledger->sent, cursor, is_lost ? id : NULL}));
@@ -173,8 +162,7 @@ enum err ledger_drop(struct database *database, const struct noted_put *put, con
 
 enum err ledger_record_identity(struct database *database)
 {
-    if (!database->ledger.knows_repairs ||
-        strcmp(database->ledger.identity, database->identity) == 0)
+    if (strcmp(database->ledger.identity, database->identity) == 0)
         return ERR_NONE;
     TRY(database_begin(database));
     TRY(database_run(database, write_identity, 1, (const char *const[]){database->identity}));

@@ -1,14 +1,14 @@
 /* ledger.h - what the database remembers of rows that have left the outbox: the cursor of the last
  * put, a loss that the operator has not dealt with, and the parked rows.
  *
- * The schema of an earlier release lacks these columns and this table. The cursor is then kept only
- * in memory. The functions return the errors of database.h. */
+ * The functions return the errors of database.h. */
 #ifndef OUTBOX_LEDGER_H
 #define OUTBOX_LEDGER_H
 
 #include "outbox/database.h"
 
-/* Reads database->ledger, and first finds out what the schema and the grants allow. */
+/* Reads database->ledger. If the schema is too old, returns ERR_CLOSED before it takes the advisory
+ * lock, so that a relay that can use this schema stays active. */
 MUST_USE enum err ledger_read(struct database *database);
 
 /* Replaces the cursor that ledger_read has found, unless another relay has done so. With `is_lost`,

@@ -74,7 +74,7 @@ void outbox_changes_read(const struct database *database, struct outbox_changes 
     const PGresult *result = database->rows;
     reserve(result, changes);
     const char **references = changes->references;
-    changes->is_repair = database->ledger.knows_repairs && PQntuples(result) > 0;
+    changes->is_repair = PQntuples(result) > 0;
     for (int row = 0; row < PQntuples(result) && row < BATCH_ROWS_MAX; row++) {
         struct span data = value_of(result, row, DATA);
         uint32_t tags = (uint32_t)database_number(result, row, TAG_COUNT);

@@ -276,9 +276,9 @@ static bool may_park(struct relay *relay)
             pause_ms(RETRY_MS);
         }
     if (!database->ledger.may_park)
-        log_error("relay_cannot_park",
-                  kv_text("advice", "run the output of --schema, and grant the relay SELECT, "
-                                    "INSERT and UPDATE on changeagent.rejected"));
+        log_error(
+            "relay_cannot_park",
+            kv_text("advice", "grant the relay SELECT, INSERT and UPDATE on changeagent.rejected"));
     return database->ledger.may_park;
 }
 

@@ -66,8 +66,8 @@ static bool describe(const struct review *review, const struct database *databas
         snprintf(stuck, sizeof stuck, "stuck at the transaction %" PRIu64 " with %s; ",
                  review->stuck_xid, review->stuck_error);
     else if (review->failures >= FAILURES_TO_REPORT)
-        snprintf(stuck, sizeof stuck, "%s%s; ", FAILS,
-                 database->is_denied ? ": the relay's role lacks a grant" : "");
+        snprintf(stuck, sizeof stuck, "%s%s%s; ", FAILS, database->cause != NULL ? ": " : "",
+                 database->cause != NULL ? database->cause : "");
     else if (ledger->may_hide_rows)
         snprintf(stuck, sizeof stuck, "row-level security may hide rows; ");
     else if (ledger->waited_ms >= LAG_MS)
@@ -119,7 +119,7 @@ static bool is_own(const struct review *review, const struct database *database,
            (row->failure != NULL && strcmp(row->failure, review->reported) == 0);
 }
 
-/* A certificate with --read-keys .outbox/ or an older cluster takes only reports of failures. */
+/* A certificate with --read-keys .outbox/ may store only reports of failures. */
 static enum ca_code store(struct review *review, struct ca *ca,
                           const struct consumer_report *report)
 {
@@ -234,14 +234,6 @@ enum err review_run(struct review *review, struct database *database, struct ca 
     if (clock_now_ms() < review->due_ms)
         return ERR_NONE;
     TRY(ledger_read(database));
-    const struct ledger *ledger = &database->ledger;
-    if ((!ledger->has_columns || ledger->may_park != ledger->may_supersede) &&
-        !review->has_advised_schema) {
-        log_info("relay_schema_is_older",
-                 kv_text("advice", "run the output of --schema, so that the relay can report lost "
-                                   "rows and mark parked rows as superseded"));
-        review->has_advised_schema = true;
-    }
     enum err err = judge_sent(database, ca);
     /* After two timeouts in a row, PostgreSQL would have closed the idle connection. */
     if (err == ERR_NONE)

@@ -36,7 +36,7 @@ struct review {
     /* That of the database at the last report. It changes with pg_upgrade, for example. */
     char identity[sizeof((struct database *)0)->identity];
     bool has_taken_over; /* the report of the previous relay has been replaced or removed */
-    bool has_advised_schema, has_logged_refusal;
+    bool has_logged_refusal;
 };
 
 /* Does nothing unless a review is due. Returns the errors of database.h. Whatever the cluster could

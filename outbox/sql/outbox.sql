@@ -95,7 +95,7 @@ BEGIN
     RETURN true;
 END $$;
 
--- The relay depends on ids that are drawn one by one. Older relays also depend on the order of the
+-- The relay depends on ids that are drawn one by one. A repair also depends on the order of the
 -- first two columns: a transaction has its xid before it draws an id.
 CREATE TABLE IF NOT EXISTS changeagent.outbox (
     xid        xid8 NOT NULL DEFAULT pg_current_xact_id(),

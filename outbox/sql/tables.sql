@@ -76,9 +76,9 @@ END $$;
 -- is due. It includes the time of a request for a repair, so that no older comparison can answer that.
 --
 -- `tracking` is 'due' while track_migration has work, and 'waiting' while that needs an equal comparison first.
--- The relay of an earlier release sees a request in both cases, and so calls begin_comparison.
+-- The relay sees a request in both cases, and so calls begin_comparison.
 --
--- The view must gain no column, or the --schema of 1.4.0 could not replace it. So while tracking is due, the
+-- The view must gain no column, or the --schema of 1.5.0 could not replace it. So while tracking is due, the
 -- fingerprint says that, and `repair` has the other states.
 CREATE OR REPLACE VIEW changeagent.tables AS
 WITH subscribed AS (  -- early versions of PostgreSQL 13 let only a superuser read pg_subscription.oid

@@ -1,12 +1,15 @@
 #include "outbox/tables/table_list.h"
 
+#include "outbox/statements.h"
+
 #include <stdlib.h>
 
-static const char find_missing_grants[] =
-    "SELECT string_agg('changeagent.' || name, ', ') FROM unnest('{digests,reserve,resend,"
-    "begin_comparison,end_comparison}'::text[]) AS name "
+/* Returns no row if there is no schema. */
+static const char check_schema[] =
+    "SELECT " IS_SCHEMA_OLDER ", string_agg('changeagent.' || name, ', ') "
+    "FROM unnest('{digests,reserve,resend,begin_comparison,end_comparison}'::text[]) AS name "
     "WHERE NOT has_function_privilege(to_regproc('changeagent.' || name), 'EXECUTE') "
-    "HAVING to_regclass('changeagent.tables') IS NOT NULL";
+    "HAVING to_regclass('changeagent.outbox') IS NOT NULL";
 
 enum {
     PATTERN,
@@ -34,11 +37,9 @@ static const char read_tables[] =
     "broken, columns IS NULL, backfills, skipped, due, differences, "
     "abs(extract(epoch FROM now() - compared_at))::bigint, "
     "CASE WHEN substr(compared_history, 18) = server THEN left(compared_history, 16) END, "
-    /* The schema of an earlier release lacks these columns. */
-    "whole ->> 'repair' = 'waiting', whole ->> 'repairs_itself', whole ->> 'may_delete', "
-    "whole ->> 'equal_history', starts_with(fingerprint, 'due '), "
-    "whole ->> 'repair' ~ '^(refused|failed): untracked migration:' "
-    "FROM changeagent.tables AS t, to_jsonb(t) AS whole ORDER BY columns IS NULL, pattern";
+    "repair = 'waiting', repairs_itself, may_delete, equal_history, "
+    "starts_with(fingerprint, 'due '), repair ~ '^(refused|failed): untracked migration:' "
+    "FROM changeagent.tables ORDER BY columns IS NULL, pattern";
 /* The relay has no grant for changeagent.track_migration, which this function calls. */
 static const char track_migration[] = "SELECT changeagent.begin_comparison($1)";
 
@@ -86,13 +87,17 @@ static enum err read_view(struct table_list *list, struct table_io *io)
 
 enum err table_list_read(struct table_list *list, struct table_io *io)
 {
-    TRY(TABLE_IO_RUN(io, find_missing_grants));
+    TRY(TABLE_IO_RUN(io, check_schema));
     if (PQntuples(io->result) == 0)
-        return ERR_NONE; /* the schema is missing, or is of an earlier release */
-    if (*table_io_text(io, 0, 0) != '\0')
+        return ERR_NONE;
+    if (table_io_flag(io, 0, 0))
+        return table_io_fail(io, ERR_CLOSED, "the schema is too old",
+                             "the schema changeagent is too old for this program; upgrade it: "
+                             "changeagent-outbox --schema | psql DATABASE");
+    if (*table_io_text(io, 0, 1) != '\0')
         return table_io_fail(io, ERR_DENIED, "the relay's role lacks GRANT EXECUTE",
                              "the role needs GRANT EXECUTE ON FUNCTION %s; see docs/postgresql.md",
-                             table_io_text(io, 0, 0));
+                             table_io_text(io, 0, 1));
     SCOPED(table_list) found = {0};
     bool is_outdated = false;
     TRY(read_view(&found, io));

@@ -38,7 +38,7 @@ struct table_list {
 };
 
 /* Fills an empty list, after one attempt to track each migration that is due. Returns the errors of
- * table_io_run; ERR_DENIED if any grant is missing. */
+ * table_io_run; ERR_DENIED if any grant is missing; ERR_CLOSED if the schema is too old. */
 MUST_USE enum err table_list_read(struct table_list *list, struct table_io *io);
 void table_list_close(struct table_list *list);
 
