@@ -1,7 +1,11 @@
 """What the tests of the outbox share: PostgreSQL, its sessions, relays, and the log as they fill it."""
+import contextlib
+import fcntl
 import glob
+import hashlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -12,17 +16,21 @@ from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.files import read_text, write_file
 from kit.harness import PATIENCE_S, ROOT, Skipped, check, tool, wait_for
 from kit.manual import blocks
-from kit.releases import PREVIOUS, older_programs
+from kit.releases import older_programs
 
 VERSION = max((int(path.split("/")[4]) for path in glob.glob("/usr/lib/postgresql/[0-9][0-9]/bin/initdb")), default=0)
 PROGRAMS = os.environ.get("POSTGRES_BIN", "/usr/lib/postgresql/%d/bin" % VERSION) + "/"
 PSQL = [PROGRAMS + "psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1"]
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
-TEMPLATE = os.path.join(ROOT, "build", "postgresql%sdata.tar" % PROGRAMS.replace("/", "-"))
+TEMPLATES = pathlib.Path(ROOT, "build", "postgresql")
+INITDB = "initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync", "-U", "postgres"
+# No test cuts the power of PostgreSQL.
+TEST_SETTINGS = "fsync=off", "wal_init_zero=off"
 RELAY = os.path.join(tool.BIN, "changeagent-outbox")
 HANDWRITTEN = read_text(ROOT, "tests/cluster/kit/handwritten_trigger.sql")
 ROW = "INSERT INTO changeagent.outbox (key, data) VALUES ('k', '%s');"
 ROWS = "INSERT INTO changeagent.outbox (data) SELECT '%s' || i FROM generate_series(1, %d) AS i;"
+WAITING = "SELECT count(*) FROM changeagent.outbox"
 # What administrators do to a whole database, and the relay must tolerate. The statistics are those of one row.
 IN_USE = r"""
 CREATE PUBLICATION everything FOR ALL TABLES;
@@ -62,13 +70,8 @@ server_round_robin = 1
 """
 
 
-def relay_of(release):
-    return os.path.join(older_programs(release), "changeagent-outbox")
-
-
 def older_relay():
-    """The relay of the first release that had one; build-older builds it."""
-    return relay_of(PREVIOUS)
+    return os.path.join(older_programs(), "changeagent-outbox")
 
 
 def recipe(page, word):
@@ -100,24 +103,32 @@ def without_network():
 
 
 class Postgres:
-    """A server of this test alone, on a socket file, with the tables of the outbox in a database `shop`."""
+    """A server of this test alone, on a socket file, with the tables of the outbox in a database `shop`.
 
-    def __init__(self, *settings, netns=None, schema=RELAY, is_copy=True):
-        """`schema` is the program that prints the schema. All copies have one system identifier."""
+    Under pytest, its data directory is a copy of a template. Benchmarks get a new one, and the default settings."""
+
+    def __init__(self, *settings, netns=None, schema=None, is_copy=True):
+        """`schema` is SQL that replaces the output of --schema. All copies have one system identifier."""
         if not os.path.exists(PROGRAMS + "initdb") or os.geteuid() != 0:
             raise Skipped("this needs PostgreSQL and root")
         self.dir = tempfile.mkdtemp(prefix="ca-pg.")
-        self.settings, self.schema, self.is_copy = settings, schema, is_copy
+        self.is_test = "PYTEST_CURRENT_TEST" in os.environ
+        self.settings, self.schema, self.is_copy = TEST_SETTINGS * self.is_test + settings, schema, is_copy
         self.prefix = (["ip", "netns", "exec", netns] if netns else without_network()) + AS_POSTGRES
         shutil.chown(self.dir, "postgres", "postgres")
 
     def __enter__(self):
         try:
-            self.initialize()
+            has_shop = self.is_test and self.is_copy and self.schema is None
+            if has_shop:
+                self.copy_template(type(self).__name__, self.statements_for("shop", "UTF8"), self.prepare_shop)
+            else:
+                self.initialize()
             with open(self.dir + "/data/pg_hba.conf", "a") as file:
                 file.write("host all all 198.18.0.0/16 trust\n")  # the networks of network.py
             self.start()
-            self.create("shop", "UTF8", self.schema)
+            if not has_shop:
+                self.create("shop", "UTF8", self.schema)
             return self
         except BaseException:
             self.__exit__()
@@ -128,15 +139,37 @@ class Postgres:
             self.control("pg_ctl", "stop", "-m", "immediate")
         shutil.rmtree(self.dir, ignore_errors=True)
 
+    def copy_template(self, name, inputs, prepare):
+        """Creates the data directory. `prepare` runs only if no test has yet run it with these inputs and programs."""
+        digest = hashlib.sha256(repr((inputs, PROGRAMS, os.path.getmtime(PROGRAMS + "postgres"))).encode())
+        path = TEMPLATES / ("%s.%s.tar" % (name, digest.hexdigest()[:16]))
+        TEMPLATES.mkdir(parents=True, exist_ok=True)
+        with open(TEMPLATES / (name + ".lock"), "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not path.exists():
+                for outdated in TEMPLATES.glob(name + ".*.tar"):
+                    outdated.unlink()
+                prepare()
+                execute("tar", "-C", self.dir, "-cf", TEMPLATES / (name + ".partial"), "data", code=0)
+                (TEMPLATES / (name + ".partial")).rename(path)
+                return
+            archive = open(path, "rb")
+        with archive:
+            execute("tar", "-C", self.dir, "-xf", "-", stdin=archive, code=0)
+
     def initialize(self):
-        """Creates the data directory. initdb takes seconds, so its result is kept for the following tests."""
-        if self.is_copy and os.path.exists(TEMPLATE):
-            subprocess.run(["tar", "-C", self.dir, "-xf", TEMPLATE], check=True)
+        if not self.is_test:
+            self.control(*INITDB)
             return
-        self.control("initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync", "-U", "postgres")
-        partial = "%s.%d" % (TEMPLATE, os.getpid())
-        subprocess.run(["tar", "-C", self.dir, "-cf", partial, "data"], check=True)
-        os.rename(partial, TEMPLATE)
+        words = *INITDB, "--wal-segsize=1"
+        self.copy_template("empty" if self.is_copy else "other", words, lambda: self.control(*words))
+
+    def prepare_shop(self):
+        self.initialize()
+        self.start(TEST_SETTINGS)
+        self.create("shop", "UTF8")
+        self.control("pg_ctl", "stop", "-m", "fast")
+        os.remove(self.dir + "/log.txt")
 
     def control(self, program, *words):
         with open(os.path.join(self.dir, "control.txt"), "a+") as log:
@@ -145,14 +178,20 @@ class Postgres:
             log.seek(0)
             check(done.returncode == 0, "%s: %s" % (program, log.read()[-800:]))
 
-    def start(self):
-        words = "-k %s -h '' -c max_connections=120 %s" % (self.dir, " ".join("-c " + one for one in self.settings))
-        self.control("pg_ctl", "start", "-w", "-l", self.dir + "/log.txt", "-o", words)
+    def start(self, settings=None):
+        flags = " ".join("-c " + one for one in settings or self.settings)
+        self.control("pg_ctl", "start", "-w", "-l", self.dir + "/log.txt", "-o",
+                     "-k %s -h '' -c max_connections=120 %s" % (self.dir, flags))
 
-    def create(self, database, encoding, schema=RELAY, in_use=IN_USE):
-        """Earlier releases do not tolerate IN_USE, so a database with their schema gets none of it."""
-        self.sql("CREATE DATABASE %s ENCODING '%s' TEMPLATE template0" % (database, encoding), "postgres")
-        self.sql(schema_of(schema) + in_use * (schema == RELAY), database)
+    def statements_for(self, database, encoding, schema=None, in_use=IN_USE):
+        """Returns the SQL that creates a database, and the SQL that fills it. Another schema gets none of `in_use`."""
+        return ("CREATE DATABASE %s ENCODING '%s' TEMPLATE template0" % (database, encoding),
+                schema_of(RELAY) + in_use if schema is None else schema)
+
+    def create(self, database, encoding, schema=None, in_use=IN_USE):
+        creation, content = self.statements_for(database, encoding, schema, in_use)
+        self.sql(creation, "postgres")
+        self.sql(content, database)
 
     def place(self, database="shop"):
         return "host=%s user=postgres dbname=%s client_encoding=UTF8" % (self.dir, database)
@@ -166,11 +205,21 @@ class Postgres:
         check(done.returncode == 0, "%s: %s" % (text[:100], done.stderr))
         return done.stdout.strip()
 
+    def wait_rows(self, what, query, wanted=bool, database="shop", seconds=PATIENCE_S):
+        """Repeats a query until its rows are the string `wanted`, or that function accepts them. Returns the rows.
+
+        It uses one connection, because a new one costs far more than the query."""
+        def poll():
+            rows = session.sql(query)
+            return (wanted(rows) if callable(wanted) else rows == wanted) and [rows]
+        with contextlib.closing(Session(None, self.place(database))) as session:
+            return wait_for(what, poll, every=0.05, seconds=seconds)[0]
+
     def waiting(self, database="shop"):
-        return int(self.sql("SELECT count(*) FROM changeagent.outbox", database))
+        return int(self.sql(WAITING, database))
 
     def wait_empty(self, database="shop", seconds=PATIENCE_S):
-        wait_for("an empty outbox", lambda: self.waiting(database) == 0, every=0.05, seconds=seconds)
+        self.wait_rows("an empty outbox", WAITING, "0", database, seconds)
 
 
 def start_pgbouncer(sandbox, shop):
@@ -190,7 +239,13 @@ class Session:
     """A connection that stays open between statements."""
 
     def __init__(self, sandbox, place):
-        self.process = sandbox.run([*PSQL, place], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        """Without a sandbox, the caller closes the session."""
+        run = sandbox.run if sandbox else subprocess.Popen
+        self.process = run([*PSQL, place], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def close(self):
+        self.process.kill()
+        self.process.communicate()
 
     def sql(self, text):
         self.process.stdin.write(text + ";\n\\echo done\n")
@@ -243,6 +298,13 @@ def arrived(node):
 def numbered(prefix, count):
     """The data of ROWS."""
     return ["%s%d" % (prefix, number + 1) for number in range(count)]
+
+
+def relay_singly(shop, prefix, count):
+    """Commits rows one by one, slowly enough that every active relay gets some. Returns their data."""
+    shop.sql("".join(ROW % data + "SELECT pg_sleep(0.003);" for data in numbered(prefix, count)))
+    shop.wait_empty()
+    return numbered(prefix, count)
 
 
 def check_arrived(node, wanted):

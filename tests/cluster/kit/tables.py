@@ -4,26 +4,25 @@ from urllib.parse import quote
 
 from kit.changes import changes_of
 from kit.commands import endpoints_of, execute
-from kit.harness import PATIENCE_S, check, wait_for
+from kit.harness import PATIENCE_S, check
 from kit.outbox import GRANTS, IN_USE, RELAY, Postgres, Relay, recipe, schema_of
 
 PAGE = "docs/postgresql.md"
 EQUAL, DIFFERENT, CANNOT_TELL = 0, 1, 2
 PRICE = """CREATE TABLE price (id int PRIMARY KEY, tenant text, eur numeric, cost text);
     INSERT INTO price SELECT i, 't' || i %% 2, i FROM generate_series(1, %d) AS i;"""
+ROLES = 'CREATE ROLE owner LOGIN; CREATE ROLE app LOGIN; CREATE ROLE "changeagent-outbox" LOGIN;'
 PUBLISH = "SELECT changeagent.publish('price', 'shop/{tenant}/price/{id}', '{eur}');"
 
 
 class Shop(Postgres):
     """The role `owner` has installed the schema, the relay's role has the manual's grants, and `app` has none."""
 
-    def create(self, database, encoding, schema=RELAY, in_use=IN_USE):
-        if database == "shop":
-            self.sql('CREATE ROLE owner LOGIN; CREATE ROLE app LOGIN; CREATE ROLE "changeagent-outbox" LOGIN',
-                     "postgres")
-        self.sql("CREATE DATABASE %s OWNER owner ENCODING '%s' TEMPLATE template0" % (database, encoding), "postgres")
-        self.own(schema_of(schema) + (recipe(PAGE, "grant_relay") if schema == RELAY else GRANTS) +
-                 "RESET ROLE;" + in_use * (schema == RELAY), database)
+    def statements_for(self, database, encoding, schema=None, in_use=IN_USE):
+        creation = "CREATE DATABASE %s OWNER owner ENCODING '%s' TEMPLATE template0" % (database, encoding)
+        content = (schema_of(RELAY) + recipe(PAGE, "grant_relay") + "RESET ROLE;" + in_use if schema is None
+                   else schema + GRANTS)
+        return ROLES * (database == "shop") + creation, "SET ROLE owner;" + content
 
     def own(self, text, database="shop"):
         return self.sql("SET ROLE owner;" + text, database)
@@ -41,15 +40,17 @@ class Shop(Postgres):
         return done.stdout + done.stderr
 
     def wait_backfilled(self, database="shop"):
-        wait_for("the backfill", lambda: self.sql("SELECT bool_or(backfills) FROM changeagent.tables", database) == "f",
-                 every=0.1)
+        self.wait_rows("the backfill", "SELECT bool_or(backfills) FROM changeagent.tables", "f", database)
+
+    def wait_proof(self, seconds=PATIENCE_S):
+        self.wait_rows("an equal comparison", "SELECT bool_and(repairs_itself) FROM changeagent.tables", "t",
+                       seconds=seconds)
 
     def answer(self, seconds=PATIENCE_S):
         """Polls as a deploy job does. Returns what has gone wrong with the requests for repairs, or nothing."""
-        def poll():
-            rows = self.own(recipe(PAGE, "coalesce(broken"))
-            return "|waiting" not in rows and [rows.partition("|")[2]]
-        return wait_for("the relay's answer", poll, every=0.1, seconds=seconds)[0]
+        rows = self.wait_rows("the relay's answer", "SET ROLE owner;" + recipe(PAGE, "coalesce(broken"),
+                              lambda rows: "|waiting" not in rows, seconds=seconds)
+        return rows.partition("|")[2]
 
 
 def encoded(value):
@@ -78,9 +79,10 @@ def check_same(found, wanted, when=""):
     check(not wrong, "%s: %d keys differ between the log and the table: %.600s" % (when, len(wrong), wrong))
 
 
-def check_prices(shop, node, when="", columns="id, tenant, eur"):
-    """Compares the log with the table of PRICE, without the product's comparison."""
+def check_prices(shop, node, when="", columns="id, tenant, eur", prefix=""):
+    """Compares the keys under `prefix` with the table of PRICE, without the product's comparison."""
     shop.wait_empty()
     rows = shop.sql("SELECT to_json(t) FROM (SELECT %s FROM price WHERE tenant IS NOT NULL) AS t" % columns)
-    check_same(replay(changes_of(node)), {"shop/%s/price/%s" % (encoded(row["tenant"]), row["id"]): row
-                                          for row in map(json.loads, rows.splitlines())}, when)
+    found = {key: row for key, row in replay(changes_of(node)).items() if key.startswith(prefix)}
+    check_same(found, {"shop/%s/price/%s" % (encoded(row["tenant"]), row["id"]): row
+                       for row in map(json.loads, rows.splitlines())}, when)

@@ -71,7 +71,7 @@ def test_outbox_brings_each_commit_once_while_all_is_killed(sandbox):
             relay.kill()
             relay.start()
         check(writers.wait(PATIENCE_S) == 0, "the writers failed")
-        wait_for("an empty outbox", lambda: shop.waiting() == 0)
+        shop.wait_empty()
         wait_leader(cluster.nodes)
         count = check_counters(shop, max(cluster.nodes, key=lambda node: len(dump(node))))
         sandbox.say("%d changes, the relay killed %d times" % (count, kills))
@@ -104,7 +104,7 @@ def test_outbox_waits_for_a_row_that_the_log_refuses(sandbox):
         check(stuck and "limits.tags" in stuck.group(2), relay.said())
         check(arrived(node) == ["a"] and shop.waiting() == 3, "%s, %d wait" % (arrived(node), shop.waiting()))
         shop.sql("DELETE FROM changeagent.outbox WHERE id = %s" % stuck.group(1))
-        wait_for("the others", lambda: shop.waiting() == 0)
+        shop.wait_empty()
         check(arrived(node) == ["a", "c", "d"], "%s" % arrived(node))
         validator = Validator()
         set_validator(node, url=validator.url, tag="coke/*")
@@ -113,7 +113,7 @@ def test_outbox_waits_for_a_row_that_the_log_refuses(sandbox):
         relay.wait_for("outbox_stuck", 2)
         check("key=x-2 error=E_REJECTED" in relay.said() and shop.waiting() == 2, relay.said())
         shop.sql("UPDATE changeagent.outbox SET data = '{\"eur\": 2}' WHERE key = 'x-2'")
-        wait_for("the corrected row", lambda: shop.waiting() == 0)
+        shop.wait_empty()
         check([json.loads(data)["eur"] for data in arrived(node)[3:]] == [1, 2, 3], "%s" % arrived(node))
         validator.close()
 
@@ -129,7 +129,7 @@ def test_outbox_needs_one_relay_of_two_and_survives_both_ends(sandbox):
         second.wait_for("relay_works")
         shop.sql("INSERT INTO changeagent.outbox (type, data_bytes, ctype, headers) VALUES (7, '\\x00c3a9', 'x/y', "
                  "'{\"a\":\"b\",\"n\":1}')")
-        wait_for("the row", lambda: shop.waiting() == 0)
+        shop.wait_empty()
         _, said, _ = run_tool(node, "list", "-o", "json")
         change = json.loads(said)["changes"][0]
         check(change["headers"] == {"outbox-id": "1", "a": "b", "n": "1"} and change["type"] == 7 and
@@ -140,7 +140,7 @@ def test_outbox_needs_one_relay_of_two_and_survives_both_ends(sandbox):
         shop.control("pg_ctl", "stop", "-m", "immediate")
         shop.start()
         node.start()
-        wait_for("all rows", lambda: shop.waiting() == 0)
+        shop.wait_empty()
         check(arrived(node)[1:] == ["row %d" % i for i in range(1, 3001)], "%d rows" % len(arrived(node)))
 
 
@@ -162,7 +162,7 @@ def test_outbox_reads_the_log_itself_after_a_week(sandbox):
             shop.sql(note % (os.urandom(16).hex(), born) % row)
             relay = Relay(sandbox, shop, nodes, "relay%d" % row)
             relay.wait_for("outbox_searches_log")
-            wait_for("an empty outbox", lambda: shop.waiting() == 0)
+            shop.wait_empty()
             relay.kill()
             check(arrived(node)[1:] == wanted, "%s" % arrived(node))
             check(insert(shop, "c").returncode == 0, "another row")

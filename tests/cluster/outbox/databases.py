@@ -6,9 +6,9 @@ from kit.commands import command
 from kit.gate import Gate
 from kit.harness import Skipped, check, long_only, wait_for
 from kit.nodes import one_node, wait_level
-from kit.outbox import (IN_USE, RELAY, ROLE, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived, recipe,
-                        relay_findings, relay_of, schema_of, start_pgbouncer, wait_finding)
-from kit.releases import VERSION_1_2, each_release
+from kit.outbox import (IN_USE, RELAY, ROLE, ROW, ROWS, Postgres, Relay, Session, arrived, check_arrived,
+                        older_relay, recipe, relay_findings, schema_of, start_pgbouncer, wait_finding)
+from kit.outbox_upgrades import stored_schema
 from kit.validators import StatusValidator, set_validator
 
 PAGE = "docs/outbox.md"
@@ -46,6 +46,8 @@ MORE_OBSTACLES = {
 # A session's counters are complete once it has ended.
 WORK = """SELECT sum(idx_blks_hit + idx_blks_read) FROM pg_statio_user_indexes WHERE relname = 'outbox'
     AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = 'changeagent-outbox')"""
+# The schema of 1.2.0 has another index, and no replica identity for the parked rows.
+new_or_upgraded = pytest.mark.parametrize("version", [None, "1.2.0"])
 
 
 def as_role(shop):
@@ -252,48 +254,38 @@ def test_truncate_never_leaves_the_note_of_a_put(sandbox):
         check("row-level security" in shop.try_sql("TRUNCATE changeagent.outbox").stderr, "the note was left")
 
 
-@each_release(VERSION_1_2)
-def test_published_tables_can_be_updated_with_either_schema(sandbox, release):
+@new_or_upgraded
+def test_parked_and_relayed_rows_can_be_changed_in_a_publication(sandbox, version):
     node, _ = rejecting_node(sandbox)
-    with Postgres(schema=relay_of(release)) as shop:
-        shop.sql(IN_USE + "INSERT INTO changeagent.rejected (xid, id, type, key, delete, tags, headers, reason)"
-                 "VALUES ('1', 0, 0, 'k', false, '{}', '{}', '');")
+    with Postgres(schema=version and stored_schema(version)) as shop:
+        shop.sql("INSERT INTO changeagent.rejected (xid, id, type, key, delete, tags, headers, reason)"
+                 "VALUES ('1', 0, 0, 'k', false, '{}', '{}', '');" + (IN_USE + schema_of(RELAY) if version else ""))
         shop.sql(recipe(PAGE, "CREATE TABLE relayed") + ROW % "a")
         relay = Relay(sandbox, shop, [node], argv=PARK)
-        if release == VERSION_1_2:
-            relay.wait_for("relay_schema_is_older")
         shop.sql("INSERT INTO changeagent.outbox (key) VALUES ('bad');" + ROW % "b")
         shop.wait_empty()
         check("postgres_failed" not in relay.said(), relay.said())
-        relay.kill()
-        shop.sql(schema_of(RELAY))
-        for name, program in ("earlier", relay_of(release)), ("this", RELAY):
-            shop.sql("UPDATE changeagent.rejected SET superseded = false;" + ROW % name)
-            relay = Relay(sandbox, shop, [node], name, argv=[program])
-            shop.wait_empty()
-            relay.check_no_trouble()
-            relay.kill()
-            check(shop.sql("SELECT key FROM changeagent.rejected WHERE superseded") == "k", "k is not superseded")
-        check_arrived(node, ["a", "b", "earlier", "this"])
+        check(shop.sql("SELECT key FROM changeagent.rejected WHERE superseded") == "k", "k is not superseded")
+        check_arrived(node, ["a", "b"])
         shop.sql("DELETE FROM relayed; DELETE FROM changeagent.rejected")
 
 
-@pytest.mark.parametrize("is_upgraded", [True, False])
-@each_release(VERSION_1_2)
-def test_the_work_for_a_row_does_not_depend_on_statistics(sandbox, release, is_upgraded):
+@new_or_upgraded
+def test_the_work_for_a_row_does_not_depend_on_statistics(sandbox, version):
     """The statistics are those of one row, and then those of one transaction. Counts the index pages that are read."""
     node, count = one_node(sandbox), 8000
-    with Postgres("synchronous_commit=off", schema=relay_of(release)) as shop:
+    with Postgres("synchronous_commit=off", schema=version and stored_schema(version)) as shop:
         if shop.sql("SHOW track_counts") == "off":
             raise Skipped("before version 15, PostgreSQL collects no statistics without a network")
-        shop.sql(IN_USE + schema_of(RELAY) * is_upgraded)
+        if version:
+            shop.sql(IN_USE + schema_of(RELAY))
         for prepare in "", ROWS % ("", 300) + "ANALYZE changeagent.outbox;":
             shop.sql(prepare + "DO $$ BEGIN FOR i IN 1..%d LOOP %s COMMIT; END LOOP; END $$;" % (count / 2, ROW % "a")
                      + ROWS % ("", count / 2))
             before = int(shop.sql(WORK))
             relay = Relay(sandbox, shop, [node])
-            wait_for("all rows", lambda: shop.sql("SET enable_indexonlyscan = off; SET enable_bitmapscan = off;"
-                                                  "SELECT count(*) FROM changeagent.outbox") == "0", every=0.05)
+            shop.wait_rows("all rows", "SET enable_indexonlyscan = off; SET enable_bitmapscan = off;"
+                                       "SELECT count(*) FROM changeagent.outbox", "0")
             relay.kill()
             pages = (int(wait_for("the end of the session", lambda: shop.sql(WORK))) - before) / count
             sandbox.say("%.1f index pages for each row" % pages)
@@ -352,11 +344,10 @@ def test_databases_with_one_name_keep_their_own_reports(sandbox, names):
         check(wait_names(node, 1) == kept, "the wrong report was removed")
 
 
-@each_release(VERSION_1_2)
-def test_reports_are_taken_over_between_this_release_and_an_earlier_one(sandbox, release):
+def test_reports_are_taken_over_between_this_release_and_an_earlier_one(sandbox):
     node, _ = rejecting_node(sandbox)
     with Postgres() as shop:
-        for first, second in (relay_of(release), RELAY), (RELAY, relay_of(release)):
+        for first, second in (older_relay(), RELAY), (RELAY, older_relay()):
             active = stuck_relay(sandbox, shop, node, argv=[first])
             check(wait_names(node, 1) == ["outbox.shop"], "the name has changed")
             waiting = Relay(sandbox, shop, [node], "second%d" % (first == RELAY), argv=[second]).wait_for("relay_waits")
@@ -372,7 +363,6 @@ def test_reports_are_taken_over_between_this_release_and_an_earlier_one(sandbox,
 
 @long_only
 def test_a_report_that_was_removed_is_sent_again(sandbox):
-    """A relay of 1.2.0 for another database of this name removes it at each start."""
     node, _ = rejecting_node(sandbox)
     with Postgres() as shop:
         stuck_relay(sandbox, shop, node)

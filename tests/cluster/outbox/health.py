@@ -8,15 +8,14 @@ from kit.gateway import Gateway
 from kit.harness import check, long_only, tool, wait_for
 from kit.nodes import leader_and_others, one_node, wait_level
 from kit.outbox import RELAY, ROW, Postgres, Relay, relay_findings, wait_finding
-from kit.releases import VERSION_1_2, each_release, older_programs
+from kit.releases import older_programs
 
 
 def wait_reported(node, name="outbox.shop"):
     wait_for("the report", lambda: name in command(node, "consumer", "list"), every=0.1)
 
 
-@each_release(VERSION_1_2)
-def test_only_a_dead_relay_is_named_and_none_counts_as_a_machine(sandbox, monkeypatch, release):
+def test_only_a_dead_relay_is_named_and_none_counts_as_a_machine(sandbox, monkeypatch):
     node, others = leader_and_others(sandbox, 3)
     wait_level(node, 9)
     write(node, keyed("web/a"))
@@ -27,7 +26,7 @@ def test_only_a_dead_relay_is_named_and_none_counts_as_a_machine(sandbox, monkey
         relay = Relay(sandbox, shop, [node])
         wait_reported(node)
         relay.kill()
-        for programs in older_programs(release), tool.BIN:
+        for programs in older_programs(), tool.BIN:
             monkeypatch.setattr(tool, "BIN", programs)
             argv = programs + "/changeagent", "-e", endpoints_of([node])
             check(json.loads(execute(*argv, "machines", "-o", "json").stdout)["machines"] == [], "it is a machine")
@@ -47,11 +46,11 @@ def test_a_restarted_relay_finds_its_report_after_the_database_has_moved(sandbox
     node = wait_level(one_node(sandbox), 9)
     with Postgres() as first, Postgres(is_copy=False) as second:
         relay = Relay(sandbox, first, [node])
-        identity = wait_for("the identity", lambda: first.sql("SELECT identity FROM changeagent.relay"))
+        identity = first.wait_rows("the identity", "SELECT identity FROM changeagent.relay")
         relay.kill()
         second.sql("UPDATE changeagent.relay SET identity = '%s'" % identity)
         Relay(sandbox, second, [node])
-        wait_for("the report", lambda: second.sql("SELECT identity FROM changeagent.relay") != identity)
+        second.wait_rows("the report", "SELECT identity FROM changeagent.relay", lambda found: found != identity)
         check(command(node, "consumer", "list").count("outbox.shop") == 1, "the old report is left")
 
 

@@ -9,8 +9,8 @@ from kit.commands import CHANGEAGENT, execute
 from kit.harness import check, run_tool, tool, wait_leader
 from kit.manual import blocks
 from kit.nodes import one_node
-from kit.outbox import HANDWRITTEN, PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, older_relay, schema_of
-from kit.releases import other_release
+from kit.outbox import HANDWRITTEN, PROGRAMS, RELAY, ROW, Postgres, Relay, check_arrived, schema_of
+from kit.outbox_upgrades import stored_schema
 from kit.shell import same
 
 INSERT = "INSERT INTO changeagent.outbox (%s) VALUES (%s);"
@@ -62,7 +62,7 @@ def test_outbox_accepts_exactly_the_rows_that_the_log_accepts(sandbox):
             relay.check_no_trouble()
 
 
-@pytest.mark.parametrize("is_upgraded", [False, pytest.param(True, marks=other_release)])
+@pytest.mark.parametrize("is_upgraded", [False, True])
 def test_outbox_accepts_exactly_the_ttls_that_the_log_accepts(sandbox, is_upgraded):
     def row(ttl, key="'k'", delete=False):
         return "key, delete, headers", "%s, %s, '%s'" % (key, delete, json.dumps({"changeagent-ttl": ttl}))
@@ -70,7 +70,7 @@ def test_outbox_accepts_exactly_the_ttls_that_the_log_accepts(sandbox, is_upgrad
     bad = [row(ttl) for ttl in ("30s", "", "0", "-1", "+1", " 1", "1\n", "٣", 30.0, True, [1], "315360001", "9" * 30)]
     bad += [row("30", "NULL"), row("30", delete=True)]
     node = one_node(sandbox)
-    with Postgres(schema=older_relay() if is_upgraded else RELAY) as shop:
+    with Postgres(schema=stored_schema("0.2.0") if is_upgraded else None) as shop:
         shop.sql("".join(INSERT % each for each in good + bad[:is_upgraded]) + schema_of(RELAY) * 2)
         same(shop.waiting(), len(good) + is_upgraded)
         same(rejected(shop, "shop", good + bad), [False] * len(good) + [True] * len(bad))
@@ -92,12 +92,11 @@ def test_outbox_measures_a_put_in_utf8(sandbox):
         check_arrived(node, ["ä" * 524288] * 5)
 
 
-@other_release
 def test_outbox_names_an_invalid_row_that_the_older_schema_accepted(sandbox):
     node = one_node(sandbox)
     with Postgres() as shop:
-        shop.create("sql_ascii", "SQL_ASCII", older_relay())
-        shop.sql(ROW % "before" + INSERT % ("key", INVALID), "sql_ascii")
+        shop.create("sql_ascii", "SQL_ASCII", stored_schema("0.2.0"))
+        shop.sql(ROW % "before" + INSERT % ("key", INVALID) + schema_of(RELAY), "sql_ascii")
         Relay(sandbox, shop, [node], place=shop.place("sql_ascii")).wait_for("outbox_stuck id=2")
         check_arrived(node, ["before"])
 

@@ -2,10 +2,9 @@
 import pytest
 from kit.changes import changes_of
 from kit.commands import execute
-from kit.harness import Skipped, check, wait_for
+from kit.harness import Skipped, check
 from kit.nodes import one_node, wait_level
-from kit.outbox import HANDWRITTEN, PROGRAMS, RELAY, Postgres, Relay, Session, recipe, relay_of, schema_of, wait_finding
-from kit.releases import VERSION_1_3, each_release
+from kit.outbox import HANDWRITTEN, PROGRAMS, RELAY, Postgres, Relay, Session, recipe, schema_of, wait_finding
 from kit.tables import CANNOT_TELL, DIFFERENT, PRICE, PUBLISH, Shop, check_prices, encoded, replay
 
 TABLES = """CREATE EXTENSION citext; CREATE TABLE plain (id int PRIMARY KEY, a int); CREATE TABLE keyless (id int);
@@ -39,8 +38,7 @@ def test_a_mistake_gets_its_remedy_and_a_repeated_call_changes_nothing(sandbox):
         check("need changeagent-outbox --repair" in shop.own(PUBLISH.replace("eur", "eur,cost")), "")
 
 
-@each_release(VERSION_1_3)
-def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sandbox, release):
+def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sandbox):
     node = one_node(sandbox)
     with Postgres() as shop:
         shop.sql("CREATE ROLE app; CREATE ROLE other;" + PRICE % 3 + "ALTER TABLE price OWNER TO app")
@@ -48,7 +46,7 @@ def test_the_functions_never_run_with_more_rights_than_the_owner_of_the_table(sa
         shop.sql(remedy + "; REVOKE INSERT ON changeagent.outbox FROM app")
         check(remedy in shop.try_sql(PUBLISH).stderr, "the application's writes would fail")
         shop.sql(remedy + ";" + schema_of(RELAY) + "SET ROLE app;" + PUBLISH + "UPDATE price SET eur = 9")
-        Relay(sandbox, shop, [node], argv=[relay_of(release)])
+        Relay(sandbox, shop, [node])
         check_prices(shop, node)
         shop.sql("ALTER TABLE price OWNER TO other; UPDATE price SET eur = 8")
         check("another owner" in shop.sql("TABLE changeagent.skipped"), "its casts would run as app")
@@ -236,7 +234,7 @@ def test_a_logical_subscriber_is_told_how_to_publish_what_it_receives(sandbox, p
         def replicate(statements):
             rows = "SELECT price FROM price ORDER BY id"
             wanted = primary.sql(statements + ";" + rows)
-            wait_for("the subscriber", lambda: shop.sql(rows) == wanted, every=0.1)
+            shop.wait_rows("the subscriber", rows, wanted)
         primary.sql(table + "CREATE PUBLICATION prices FOR TABLE price")
         shop.own(table)
         shop.sql("CREATE SUBSCRIPTION prices CONNECTION '%s' PUBLICATION prices" % primary.place())

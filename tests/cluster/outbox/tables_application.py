@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from kit.commands import execute
-from kit.harness import Skipped, check, wait_for
+from kit.harness import Skipped, check
 from kit.outbox import IN_USE, PROGRAMS, PSQL, RELAY, Postgres, Session, recipe, schema_of
 from kit.tables import PAGE, Shop
 
@@ -133,7 +133,7 @@ def test_a_migration_does_not_deadlock_with_a_writer_of_a_partitioned_table(sand
         writer = Session(sandbox, shop.place())
         writer.sql("BEGIN; INSERT INTO item VALUES (1), (600); ROLLBACK; BEGIN; LOCK ONLY item IN ROW EXCLUSIVE MODE")
         migration = sandbox.run([*PSQL, "-o", "/dev/null", "-c", "SELECT changeagent." + call, shop.place()])
-        wait_for("the migration", lambda: shop.sql("SELECT 1 FROM pg_locks WHERE NOT granted"))
+        shop.wait_rows("the migration", "SELECT 1 FROM pg_locks WHERE NOT granted")
         writer.sql("INSERT INTO item VALUES (1), (600); COMMIT")
         check(migration.wait() == 0, "the migration has failed")
 

@@ -3,7 +3,7 @@ import subprocess
 
 import pytest
 from kit.files import write_file
-from kit.harness import check, wait_for
+from kit.harness import check
 from kit.outbox import PSQL, RELAY, Session, schema_of
 from kit.tables import Shop
 
@@ -132,7 +132,7 @@ def test_the_schema_does_not_wait_for_those_who_wait_for_it(sandbox, shop, befor
         path = write_file("%s/%d.sql" % (sandbox.dir, len(processes)), text)
         processes.append(sandbox.run([*PSQL, "-o", "/dev/null", "-f", path, shop.place() + " user=owner"],
                                      stderr=subprocess.PIPE, text=True))
-        wait_for("the lock", lambda: shop.sql("SELECT count(*) FROM pg_locks WHERE NOT granted") == str(len(processes)))
+        shop.wait_rows("the lock", "SELECT count(*) FROM pg_locks WHERE NOT granted", str(len(processes)))
     writer.sql("COMMIT")
     said = [process.communicate()[1] for process in processes]
     check(said[0] == "" and (said[1] == "" or "was altered" in said[1]), said)

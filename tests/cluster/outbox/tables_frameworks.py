@@ -98,8 +98,7 @@ def check_migrations(sandbox, framework):
             INSERT INTO {0} (tenant, eur, stock, note, {1}) SELECT (ARRAY{2})[i % 2 + 1], 10 * i, i, 'note ' || i, '{3}'
             FROM generate_series(1, 6) AS i""".format(framework.TABLE, HIDDEN, list(TENANTS), SECRET))
         tenants = Tenants(sandbox, shop, framework.TABLE)
-        wait_for("the first comparison", lambda: shop.own("SELECT repairs_itself FROM changeagent.tables") == "t",
-                 every=0.1)
+        shop.wait_proof()
         tenants.check_migration("at first")
         for verb, *words in MIGRATIONS:
             getattr(application, verb)(*words)

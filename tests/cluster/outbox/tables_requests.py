@@ -52,7 +52,7 @@ def test_a_migration_finishes_on_three_nodes_without_a_command(sandbox):
     with Shop() as shop:
         shop.own(PRICE % rows + PUBLISH)
         shop.relay(sandbox, nodes)
-        wait_for("the backfill", lambda: repairs_itself(shop), every=0.2, seconds=600)
+        shop.wait_proof(600)
         shop.own(MIGRATION)
         began = time.monotonic()
         shop.own("UPDATE price SET amount = 0 WHERE id % 1000 = 0; DELETE FROM price WHERE id = 7")
@@ -110,7 +110,7 @@ def test_a_tracked_migration_of_an_older_database_overwrites_nothing(published, 
     before = changes_of(node)
     if first == "relay":
         relay.start()
-        wait_for("the comparison", lambda: shop.sql("SELECT differences FROM changeagent.tables") == "2", every=0.1)
+        shop.wait_rows("the comparison", "SELECT differences FROM changeagent.tables", "2")
     shop.own("ALTER TABLE price ALTER eur TYPE text, ADD note text")
     if first == "migration":
         relay.start()
@@ -133,7 +133,7 @@ def test_a_restored_cluster_needs_an_equal_comparison_first(sandbox, published):
     check(shop.answer().startswith("refused:") and len(changes_of(node)) == 20, shop.answer())
     check_refused(shop, node, REPAIR % 0)
     shop.own("ALTER TABLE price RENAME amount TO eur;" + PUBLISH)
-    wait_for("an equal comparison", lambda: repairs_itself(shop), every=0.1)
+    shop.wait_proof()
     shop.own(MIGRATION)
     check(shop.answer() == "", shop.answer())
     check_prices(shop, node, columns=MIGRATED)
@@ -143,7 +143,7 @@ def test_a_restart_of_the_database_needs_no_person(published):
     node, shop, _ = published
     shop.control("pg_ctl", "stop", "-m", "immediate")
     shop.start()
-    wait_for("an equal comparison", lambda: repairs_itself(shop), every=0.1)
+    shop.wait_proof()
     shop.own(MIGRATION)
     check(shop.answer() == "", shop.answer())
 
@@ -198,7 +198,7 @@ def test_a_request_may_name_a_partition(sandbox):
         shop.own((PRICE % 20).replace(");", ") PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF price DEFAULT;"
                                       "CREATE TABLE low PARTITION OF price FOR VALUES FROM (0) TO (6);", 1) + PUBLISH)
         shop.relay(sandbox, [node])
-        wait_for("the backfill", lambda: repairs_itself(shop), every=0.1)
+        shop.wait_proof()
         shop.own("BEGIN; TRUNCATE low; SELECT changeagent.repair('low', delete => 5); COMMIT")
         check(shop.answer() == "", shop.answer())
         check_prices(shop, node)

@@ -248,7 +248,7 @@ def test_tracked_migrations_fail_no_write_and_lose_none(sandbox):
                         shop.own("ALTER TABLE %s " % table + action.format(
                             old=name + str(number), new=name + str(number + 1), value="'%s'" % name.upper()))
                         if name == "secret" and "ADD" in action:  # unseen, it would be a new column after the rename
-                            wait_for("a look", lambda: "due" not in shop.sql(FINGERPRINTS), every=0.1)
+                            shop.wait_rows("a look", FINGERPRINTS, lambda rows: "due" not in rows)
                 victim = draw.choice(relays)
                 victim.kill()
                 victim.start()

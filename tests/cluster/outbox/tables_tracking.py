@@ -4,8 +4,8 @@ from kit.changes import changes_of
 from kit.commands import execute
 from kit.harness import check, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
-from kit.outbox import PROGRAMS, RELAY, Session, recipe, relay_findings, relay_of, schema_of, wait_finding
-from kit.releases import VERSION_1_4, each_release
+from kit.outbox import PROGRAMS, RELAY, Session, recipe, relay_findings, schema_of, wait_finding
+from kit.outbox_upgrades import each_version, stored_schema
 from kit.tables import CANNOT_TELL, PAGE, PRICE, PUBLISH, Shop, check_prices
 
 SECRET = "UPDATE price SET cost = 'SECRET';"
@@ -14,23 +14,20 @@ TRACK_NEW = "SELECT changeagent.track_columns('price', new_columns => true);"
 RENAME = "ALTER TABLE price RENAME eur TO amount;"
 PARTITIONED = (PRICE % 20).replace(");", ") PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF price DEFAULT;"
                                    "CREATE TABLE low PARTITION OF price FOR VALUES FROM (0) TO (6);", 1)
+# `tracking` is null, current, waiting, or why a migration is not tracked.
+VIEW = """SELECT %s FROM (SELECT listed.*, new_columns, hidden, CASE
+    WHEN new_columns IS NULL THEN NULL WHEN wanted_columns IS NULL THEN 'current'
+    ELSE replace(repair, 'untracked migration: ', '') END AS tracking
+    FROM changeagent.tables AS listed LEFT JOIN changeagent.tracked AS t USING (pattern),
+    changeagent.migrated(t, key, tag, columns, rel, server || '/' || rel::oid)) AS t ORDER BY pattern"""
 
 
 def view(shop, columns):
-    """`tracking` is null, current, waiting, or why a migration is not tracked."""
-    return shop.sql("""SELECT %s FROM (SELECT listed.*, new_columns, hidden, CASE
-        WHEN new_columns IS NULL THEN NULL WHEN wanted_columns IS NULL THEN 'current'
-        ELSE replace(repair, 'untracked migration: ', '') END AS tracking
-        FROM changeagent.tables AS listed LEFT JOIN changeagent.tracked AS t USING (pattern),
-        changeagent.migrated(t, key, tag, columns, rel, server || '/' || rel::oid)) AS t ORDER BY pattern""" % columns)
+    return shop.sql(VIEW % columns)
 
 
 def deploy_query(shop):
     return shop.own(recipe(PAGE, "coalesce(broken")).partition("|")[2]
-
-
-def wait_proof(shop):
-    wait_for("an equal comparison", lambda: "f" not in view(shop, "repairs_itself"), every=0.1)
 
 
 def alter(shop, *actions):
@@ -61,7 +58,7 @@ def tracked(sandbox, shop):
     node = wait_level(one_node(sandbox))
     shop.own(PRICE % 20 + SECRET + PUBLISH + TRACK)
     relay = shop.relay(sandbox, [node])
-    wait_proof(shop)
+    shop.wait_proof()
     return node, relay
 
 
@@ -70,7 +67,7 @@ def test_migrations_reach_three_nodes_without_a_command(sandbox, shop):
     node = wait_level(wait_leader(nodes))
     shop.own(PARTITIONED + SECRET + PUBLISH + TRACK_NEW)
     relay = shop.relay(sandbox, nodes)
-    wait_proof(shop)
+    shop.wait_proof()
     migrate(shop, node, RENAME + "UPDATE price SET amount = 0 WHERE id = 3", "id, tenant, amount")
     migrate(shop, node, "ALTER TABLE price ALTER amount TYPE numeric USING amount * 100", "id, tenant, amount")
     migrate(shop, node, "CREATE TYPE size AS ENUM ('S'); ALTER TABLE price DROP amount, ADD size size DEFAULT 'S'",
@@ -160,13 +157,14 @@ def test_the_calls_say_what_is_wrong(shop):
 def test_a_column_of_the_key_or_tag_can_be_renamed_but_not_dropped(shop, tracked):
     node, _ = tracked
     shop.own("SELECT changeagent.publish('price', 'all/{id}', '{}', '{tenant}/all');" + TRACK)
-    wait_proof(shop)
+    shop.wait_proof()
     shop.own("BEGIN; ALTER TABLE price RENAME id TO x; ALTER TABLE price RENAME tenant TO org; COMMIT")
     check(shop.answer() == "", shop.answer())
     check(view(shop, "key, tag") == "all/{x}|{org}/all\nshop/{org}/price/{x}|shop/{org}/price", view(shop, "*"))
     shop.run([node], "--compare")
     shop.own("ALTER TABLE price DROP org")
-    wait_for("the failures", lambda: view(shop, "tracking").count("failed: public.price has no stored column") == 2)
+    shop.wait_rows("the failures", VIEW % "tracking",
+                   lambda rows: rows.count("failed: public.price has no stored column") == 2)
     check("renamed or dropped" in shop.answer(), shop.answer())
     wait_finding(node, "table price is broken")
     check_harmless(node)
@@ -271,10 +269,10 @@ def test_a_name_that_is_taken_between_a_restart_and_the_next_look_needs_the_owne
     check_harmless(node)
 
 
-@each_release(VERSION_1_4)
-def test_the_grants_from_before_an_upgrade_cover_the_state_of_tracking(sandbox, release):
+@each_version("1.4.0")
+def test_the_grants_from_before_an_upgrade_cover_the_state_of_tracking(sandbox, version):
     """`backup` dumps the database, and `app` has its grants from set_owner."""
-    with Shop(schema=relay_of(release)) as shop:
+    with Shop(schema=stored_schema(version)) as shop:
         shop.sql(PRICE % 1 + """CREATE ROLE backup LOGIN; GRANT USAGE ON SCHEMA changeagent TO backup;
             GRANT SELECT ON ALL TABLES IN SCHEMA changeagent, public TO backup;
             GRANT SELECT ON ALL SEQUENCES IN SCHEMA changeagent TO backup;
