@@ -66,13 +66,10 @@ class World:
                                                       stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def start_restored(self, node: Node, backup: str) -> None:
-        if b"--restore-only" in subprocess.check_output([CHANGEAGENTD, "--help"], stderr=subprocess.STDOUT):
-            self.start(node, "--restore-only", backup)
-            code = self.supervisors[node].wait(PATIENCE_S)
-            check(code == 0, "the restore exited with %d: %s" % (code, text_of(node.log)[-600:]))
-            self.start(node)
-        else:  # an earlier release
-            self.start(node, "--restore", backup)
+        self.start(node, "--restore-only", backup)
+        code = self.supervisors[node].wait(PATIENCE_S)
+        check(code == 0, "the restore exited with %d: %s" % (code, text_of(node.log)[-600:]))
+        self.start(node)
         self.wait_ready(node)
 
     def has_logged(self, node: Node, *events: str) -> bool:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from kit.files import write_file
 from kit.harness import check, wait_for
+from kit.releases import OLDER_LEVEL
 from kit.sync import PREFIX
 from model import Change, Model, Row, change_of
 from world import DAY, Node, World
@@ -40,10 +41,10 @@ class Year:
         chores = (self.roll_back, self.write_large_value, self.write_expiring_keys, self.hold_lock, self.move_consumer,
                   self.set_rule, self.issue_certificate)
         self.chores = itertools.cycle(self.random.sample(chores, len(chores)))
-        wait_for("feature level 5", lambda: self.settings()["cluster.feature_level"] >= 5)
+        wait_for("the feature level", lambda: self.settings()["cluster.feature_level"] >= OLDER_LEVEL)
         if plan.retention_days:
             self.configure(min_age_s=plan.retention_days * DAY)
-        if plan.forgets_tags and self.settings()["cluster.feature_level"] >= 6:
+        if plan.forgets_tags:
             self.configure(tags_s=14 * DAY)
         self.publish()
         world.start_sync()

@@ -15,12 +15,11 @@ from table import ROOT, harness, pids_of
 from kit.commands import cli
 from kit.keys import try_put
 from kit.nodes import wait_level
-from kit.releases import start_with
+from kit.releases import OLDER_LEVEL, start_with
 
 FOLLOWERS = "build/plain/tests/bench/tenants_followers"
 FOLLOWERS_SOURCE = "tests/bench/tenants_followers.c"
 CREDENTIALS = Path(ROOT, "build/tenants-credentials")  # kept between runs, because each tenant takes a command
-LEVEL = 13  # of release 1.2.0
 PUT_CHANGES = 1000
 
 
@@ -97,7 +96,7 @@ class Node:
                                       "api": {"keyed_listen": self.api, "keyed_stream": stream}}, start=False)
         start_with(str(checkout / "build/bin") if checkout else harness.tool.BIN, cluster.nodes)
         harness.wait_leader(cluster.nodes)
-        self.sandbox, self.node = sandbox, wait_level(cluster.nodes[0], LEVEL)
+        self.sandbox, self.node = sandbox, wait_level(cluster.nodes[0], OLDER_LEVEL)
         self.plain, self.pids = self.node.places()["api"], pids_of(self.node)
         self.copies = defaultdict(hashlib.sha256)  # by tenant, as tenants_followers.c computes them
 

@@ -9,7 +9,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(__file__))), "cluster"))
 from kit import harness  # noqa: E402
-from kit.nodes import level_2  # noqa: E402
+from kit.nodes import wait_level  # noqa: E402
 from kit.validators import set_validator  # noqa: E402
 
 SERVER = os.path.join(harness.ROOT, "build", "plain", "tests", "bench", "validator_server")
@@ -32,7 +32,8 @@ def main():
     try:
         cluster = sandbox.cluster()
         leader = harness.wait_leader(cluster.nodes)
-        level_2(cluster.nodes)
+        for node in cluster.nodes:
+            wait_level(node)
         server = sandbox.run([SERVER], stdout=subprocess.PIPE, text=True)
         url = "http://127.0.0.1:%d/" % int(server.stdout.readline())
         for outstanding in (1, 64):

@@ -46,8 +46,8 @@ START_WORDS = {
 STARTS = ["id", "cursor", "now", "oldest", "name", "checkpoint", "name+id", "name+cursor", "name+now", "name+oldest",
           "checkpoint+cursor", "checkpoint+name", "checkpoint+name+cursor"]
 
-# The earlier release whose programs and libraries the consumer may use, as a folder of build/.
-RELEASES = {"none": None, "1.2.0": "version1.2", "1.3.0": "version1.3", "1.4.0": "version1.4"}
+# The earlier release whose programs and libraries the consumer may use.
+RELEASES = ["none", "1.5.0"]
 
 COPIES = {
     "Python mirror": functools.partial(copies.Mirror, command=programs.python_mirror),
@@ -145,7 +145,7 @@ STATES = {"disturbed state", "fork in a state", "killed in a reset"}
 OPTIONS, GRANTS = {"grown filter", "shrunk filter"}, {"grown certificate", "shrunk certificate"}
 # These choices need a consumer with a name.
 NAMED = {*(("event", name) for name in OPTIONS | {"killed in a reset", "sleeper", "undone failover", "other release"}),
-         *(("release", name) for name in RELEASES if RELEASES[name])}
+         ("release", "1.5.0")}
 FORKS = FAILOVERS | {"restore", "two forks", "fork in a state"}
 
 # A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
@@ -159,7 +159,7 @@ WEIGHTS = {("nodes", "one and a replica"): 0.5, **{("event", name): 5 for name i
            ("event", "disturbed state"): 8, ("event", "fork in a state"): 4, ("event", "killed in a reset"): 12,
            ("event", "grown filter"): 5, ("event", "shrunk filter"): 3, ("event", "sleeper"): 5,
            ("event", "grown certificate"): 8, ("event", "shrunk certificate"): 5, ("event", "undone failover"): 30,
-           ("event", "other release"): 5, ("credentials", "tenant"): 2, ("release", "none"): 5,
+           ("event", "other release"): 5, ("credentials", "tenant"): 2, ("release", "none"): 5, ("release", "1.5.0"): 3,
            **{("watcher", name): 0.7 for name in ("Python, pages of 1", "C", "sync", "sync --sqlite")},
            **{("watcher", name): 0.6 for name in ("Python, pages of 4", "command line")},
            **{("watcher", name): 0.5 for name in ("asyncio", "Node", "Python mirror", "Node mirror")},
@@ -180,9 +180,9 @@ CONFLICTS = [
      (consumer, name) == ("gateway copy", "none")),
     ("/follow selects only by tag, and a copy needs one", "consumer", "credentials",
      lambda consumer, credentials: consumer in FOLLOW and credentials == "by key"),
-    ("earlier releases have no /follow", "consumer", "release",
+    ("the clients of /follow use no program of a release", "consumer", "release",
      lambda consumer, release: consumer in FOLLOW and release != "none"),
-    ("earlier releases have no /follow", "consumer", "event",
+    ("the clients of /follow use no program of a release", "consumer", "event",
      lambda consumer, event: consumer in FOLLOW and event == "other release"),
     ("checkpoints have no filter by key", "filter", "start",
      lambda name, start: FILTERS[name].is_by_key and "checkpoint" in start),
@@ -231,39 +231,16 @@ CONFLICTS = [
 
 
 def is_missing(product, choice):
-    """Whether an older checkout lacks this choice."""
-    dimension, name = choice
-    if dimension == "release":
-        return bool(RELEASES[name]) and RELEASES[name] not in product.earlier
-    if name in FOLLOW:
-        return not product.has_follow
-    if name == "other release":
-        return not product.earlier
-    if name in OPTIONS | GRANTS and not product.stores_filters or name == "undone failover" and not product.doubts:
-        return True
-    if name in STATES | FORKS - {"restore"}:
-        return not product.has_crossings
-    if dimension == "start":
-        return "oldest" in name and "--oldest" not in product.follow_help
-    if dimension == "watcher" and name in COPIES:
-        return not product.has_copies
-    needs_keys = (dimension == "watcher" and name != "none" or dimension == "filter" and FILTERS[name].is_by_key or
-                  choice in (("credentials", "by key"), ("event", "expiry"), ("event", "forgotten deletions")))
-    return needs_keys and not product.has_keys
-
-
-def is_playable(product, scenario):
-    chosen = [*scenario.choices.items(), *(("event", event) for event, _ in scenario.steps)]
-    return not any(is_missing(product, choice) for choice in chosen)
+    """Whether the choice needs the earlier release, and that is not built."""
+    return not product.earlier and choice in (("release", "1.5.0"), ("event", "other release"))
 
 
 def reduced(product, scenario):
-    """Leaves out an earlier release that is not built, and the events that a mix of releases does not support."""
-    chosen = scenario.choices
-    omitted = {event for event in OPTIONS | GRANTS | {"undone failover"} if is_missing(product, ("event", event))}
-    if is_missing(product, ("release", chosen["release"])):
-        chosen, omitted = chosen | {"release": "none"}, omitted | {"other release"}
-    return Scenario(scenario.seed, chosen, [step for step in scenario.steps if step[0] not in omitted])
+    """Leaves out the earlier release if it is not built."""
+    if product.earlier:
+        return scenario
+    return Scenario(scenario.seed, scenario.choices | {"release": "none"},
+                    [step for step in scenario.steps if step[0] != "other release"])
 
 
 @functools.cache

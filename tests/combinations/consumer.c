@@ -1,6 +1,6 @@
 /* consumer.c - the consumer for the C library. It takes the flags of `changeagent follow`, and
  * README.md describes its output. With --watch PREFIX it is a watcher. Keys, tags and data of the
- * test need no escaping in JSON. WITHOUT_KEYS is defined for an older checkout. */
+ * test need no escaping in JSON. */
 #include "client/changeagent.h"
 #include "client/checkpoint.h"
 
@@ -62,10 +62,8 @@ static void parse(struct arguments *arguments, char **words)
             arguments->follow.now = true;
         else if (strcmp(flag, "--checkpoint") == 0)
             arguments->checkpoint = true;
-#ifdef CA_SINCE_OLDEST /* an older checkout lacks it */
         else if (strcmp(flag, "--oldest") == 0)
             arguments->follow.since = CA_SINCE_OLDEST;
-#endif
         else if (*words != NULL)
             parse_value(arguments, flag, *words++);
         else
@@ -113,7 +111,6 @@ static enum ca_code print_all(struct ca_follow *follow)
     return CA_OK;
 }
 
-#ifndef WITHOUT_KEYS
 static enum ca_code print_events(struct ca_watch *watch)
 {
     while (!is_stopped) {
@@ -134,13 +131,11 @@ static enum ca_code print_events(struct ca_watch *watch)
     }
     return CA_OK;
 }
-#endif
 
 static enum ca_code run(struct ca *ca, const struct arguments *given)
 {
     struct ca_follow *follow;
     enum ca_code code;
-#ifndef WITHOUT_KEYS
     if (given->watch != NULL) {
         const struct ca_watch_options options = {.prefix = given->watch,
                                                  .cursor = given->follow.cursor};
@@ -153,7 +148,6 @@ static enum ca_code run(struct ca *ca, const struct arguments *given)
         code = ca_follow_open_keys(ca, &given->follow, &filter, &follow);
         return code == CA_OK ? print_all(follow) : code;
     }
-#endif
     code = (given->checkpoint ? ca_follow_state : ca_follow_open)(ca, &given->follow, &follow);
     return code == CA_OK ? print_all(follow) : code;
 }

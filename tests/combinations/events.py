@@ -202,7 +202,7 @@ def lossless_failover(play):
     if reader.named and play.random.random() < 0.6:
         if reader.process:
             reader.catch_up()
-        elif play.world.product.accepts_positions:
+        else:
             play.note("the operator accepts all positions")
             reader.named.accept()
     writes(play)

@@ -31,10 +31,6 @@ class Named:
         self.unfiltered_id = self.world.log.head  # a position up to here may be stored without the present filter
         self.stopped_id = None  # no process of this name has seen a later change; None while one runs
 
-    @property
-    def product(self):
-        return self.world.followers
-
     # ---- what happens to the consumer ----
 
     def on_fork(self):
@@ -42,7 +38,7 @@ class Named:
         reader, log = self.reader, self.world.log
         had_started = bool(reader.process) and reader.has_position
         proven_id = max(self.oracle.low, 0 if log.may_fork_earlier else log.fork_id)
-        self.is_crossing = had_started and self.product.proves_positions and proven_id >= reader.first_head
+        self.is_crossing = had_started and proven_id >= reader.first_head
         self.may_have_failed = bool(reader.process) and reader.uses_checkpoints
         self.surviving_position = reader.stored()
         if self.surviving_position is None:
@@ -75,16 +71,15 @@ class Named:
             raise Fault("unjustified warning", self.reader.said())
 
     def on_reset(self):
-        self.reset_log, self.has_kept_row = self.start_log, self.product.stores_filters
-        if self.start_log is self.world.log and self.doubt is not Doubt.NONE:
-            self.doubt = Doubt.NONE if self.product.proves_positions else Doubt.POSSIBLE
+        self.reset_log, self.has_kept_row = self.start_log, True
+        if self.start_log is self.world.log:
+            self.doubt = Doubt.NONE
 
     def on_move(self):
         self.doubt, self.stopped_id = Doubt.NONE, None
         self.on_new_filter()
 
     def on_new_filter(self):
-        """Also for another release, because an earlier one stores no filter."""
         self.unfiltered_id = max(log.head for log in self.world.log.lineage())
 
     def accept(self):
@@ -103,7 +98,7 @@ class Named:
         if stored is None:
             self.doubt = Doubt.NONE
         self.may_warn = self.doubt is not Doubt.NONE
-        if self.may_warn and self.product.proves_positions:
+        if self.may_warn:
             self.oracle.may_reset = True
         if self.doubt is Doubt.CERTAIN:
             self.check_finding()
@@ -111,7 +106,7 @@ class Named:
     def after_start(self):
         """Waits for the consumer's decision, so that no later event changes whether a state is available."""
         reader = self.reader
-        if self.doubt is not Doubt.CERTAIN or not self.product.proves_positions:
+        if self.doubt is not Doubt.CERTAIN:
             return
         reader.play.write(1, matching=True)
         reader.read_until(lambda: None if reader.has_position else ("no start", "its first output"))
@@ -131,7 +126,7 @@ class Named:
                         % (stored, self.stopped_id))
 
     def has_stored_filter(self, stored):
-        return self.product.stores_filters and stored > self.unfiltered_id
+        return stored > self.unfiltered_id
 
     def may_await_reset(self):
         """A consumer with checkpoints that has failed its check never resumes, even if no state is available."""
@@ -145,7 +140,7 @@ class Named:
         return self.reader.name in json.dumps(findings)
 
     def check_finding(self):
-        if not self.product.marks_positions or not self.world.log.parent or self.doubt is Doubt.POSSIBLE:
+        if not self.world.log.parent or self.doubt is Doubt.POSSIBLE:
             return
         if self.is_named() != (self.doubt is Doubt.CERTAIN):
             kind = "doctor does not name the consumer" if self.doubt is Doubt.CERTAIN else "unjustified finding"

@@ -79,7 +79,7 @@ class Play:
 
     def reads_current(self) -> bool:
         """Whether the consumer can get its state from a trimmed log without a checkpoint."""
-        return "checkpoint" in self.start_words and self.has_tags() and self.world.followers.reads_current
+        return "checkpoint" in self.start_words and self.has_tags()
 
     def update_oracle(self):
         oracle = self.oracle
@@ -102,7 +102,6 @@ class Play:
         world = self.world
         world.followers = self.earlier if world.followers is world.product else world.product
         self.note("it uses %s" % ("this release" if world.followers is world.product else "the earlier release"))
-        self.update_oracle()
 
     # ---- writing ----
 
@@ -193,7 +192,7 @@ class Play:
         self.reader.launch()
 
     def check_listing(self):
-        if self.reader.name and self.world.log.head and self.world.product.has_crossings:
+        if self.reader.name and self.world.log.head:
             listing.check(self)
         elif self.is_gateway_copy and self.world.log.head:
             listing.check_gateway_copy(self)
@@ -225,7 +224,7 @@ class Play:
             self.reader.wait_stored(self.world.log.head, "position not stored")
             if self.reader.named:
                 self.reader.named.finish()
-            if self.reader.process and self.world.product.has_crossings:
+            if self.reader.process:
                 listing.check_end(self)
 
     def run(self, product, sandbox, patience_s):
@@ -236,7 +235,7 @@ class Play:
         self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes(), self.filter.is_by_key,
                              self.reads_current())
         self.oracle.is_always_current = self.is_gateway_copy
-        self.earlier = product.earlier.get(choices.RELEASES[chosen["release"]])
+        self.earlier = None if chosen["release"] == "none" else product.earlier
         self.renew_writers()
         if choices.VALIDATORS[chosen["validator"]]:
             self.set_validator(choices.VALIDATORS[chosen["validator"]])

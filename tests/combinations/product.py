@@ -10,16 +10,14 @@ import subprocess
 import sys
 
 from filters import FIRST_GRANT
-from kit.files import read_text
 from kit.harness import ROOT, check, tool
-from kit.releases import level_of
+from kit.releases import OLDER, level_of
 from model import KEY_PREFIX
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 PYTHON = "/usr/bin/python3"
 LIBRARIES = "-lczmq -lzmq -lsodium -lsqlite3 -lcurl -ljansson -lm".split()
 KEY_CLIENT = "keys"
-LEVEL_CROSSINGS, LEVEL_MARKS, LEVEL_FILTERS = 12, 14, 15
 KEY_COUNT = 4  # each event that replaces a key occurs at most once
 
 
@@ -30,57 +28,37 @@ def run(*argv, codes=(0,), **more):
     return done.stdout
 
 
-def knows_current(root: str) -> bool:
-    return any("FLAG(list, current," in read_text(path)
-               for path in glob.glob(os.path.join(root, "protocol", "**", "messages.def"), recursive=True))
-
-
 class Product:
     def __init__(self, checkout, nodes, libraries, directory):
         """`nodes` replaces the checkout for the servers and the operator's commands, and `libraries` for all clients.
-        An earlier release in one of these two places is excused from what it does not promise."""
+        None of them may be older than 1.5.0."""
         self.dir, self.nodes_root = directory, os.path.abspath(nodes or checkout or ROOT)
         if nodes or checkout:
             tool.BIN = os.path.join(self.nodes_root, "build", "bin")
         self.operator_command = os.path.join(tool.BIN, "changeagent")
         self.level = level_of(self.nodes_root)
-        self.accepts_positions = self.level >= LEVEL_MARKS
-        self.marks_positions = not nodes or self.level >= LEVEL_MARKS
-        self.doubts = not nodes or self.level >= LEVEL_FILTERS  # `node reinstate` marks the positions
         self.authority = os.path.join(directory, "ca")
-        self.earlier = {}  # by the name of its folder: a copy of this object with the clients of an earlier release
-        self.use_clients(os.path.abspath(libraries or checkout or ROOT), bool(libraries), "consumer")
-        self.follow_help = run(self.command, "follow", "--help")
-        self.has_keys = os.path.exists(os.path.join(self.root, "protocol", "log", "watch_position.h"))  # watches, TTLs
-        self.has_crossings = min(self.level, level_of(self.root)) >= LEVEL_CROSSINGS
-        self.has_copies = os.path.exists(os.path.join(self.root, "docs", "sync.md"))  # and mirrors
-        self.has_follow = self.level >= LEVEL_FILTERS and os.path.exists(
-            os.path.join(self.root, "gateway", "handlers", "follow_start.c"))
+        self.earlier = None  # a copy of this object with the clients of release 1.5.0
+        self.use_clients(os.path.abspath(libraries or checkout or ROOT), "consumer")
         sys.path.insert(0, self.environment["PYTHONPATH"])
         logging.getLogger("changeagent").addHandler(logging.NullHandler())
 
-    def use_clients(self, root, is_excused, c_name):
+    def use_clients(self, root, c_name):
         self.root, self.c_consumer = root, os.path.join(self.dir, c_name)
         self.command = self.program("changeagent")
-        self.tells_fork_id = not is_excused or level_of(root) >= LEVEL_MARKS
-        self.proves_positions = self.marks_positions and self.tells_fork_id
-        self.stores_filters = self.doubts and (not is_excused or level_of(root) >= LEVEL_FILTERS)
-        self.reads_current = knows_current(self.nodes_root) and knows_current(root)
         # Python would otherwise compile the library at each start.
         self.environment = {name: value for name, value in os.environ.items()
                             if not name.startswith(("CHANGEAGENT_", "PYTHON"))}
         self.environment.update(PYTHONPATH=os.path.join(root, "client", "python"), TMPDIR=self.dir,
                                 PYTHONPYCACHEPREFIX=os.path.join(self.dir, "bytecode"))
 
-    def add_earlier(self, folder):
-        """Returns false if tests/cluster/build-older has not built this release, or if it is not an earlier one."""
-        root = os.path.realpath(os.path.join(ROOT, "build", folder))
-        if not os.path.exists(os.path.join(root, "done")) or level_of(root) > min(self.level, level_of(self.root)):
+    def add_earlier(self):
+        """Returns false if tests/cluster/build-older has not built release 1.5.0."""
+        if not os.path.exists(os.path.join(OLDER, "done")):
             return False
-        earlier = copy.copy(self)
-        earlier.use_clients(root, True, "consumer-" + folder)
-        earlier.prepare_consumers()
-        self.earlier[folder] = earlier
+        self.earlier = copy.copy(self)
+        self.earlier.use_clients(os.path.realpath(OLDER), "earlier-consumer")
+        self.earlier.prepare_consumers()
         return True
 
     @property
@@ -100,11 +78,10 @@ class Product:
         self.prepare_consumers()
         run(self.command, "authority", "new", self.authority)
         run(self.command, "authority", "sign", self.authority, "server", "n1", "n2", "n3")
-        if self.has_keys:
-            importlib.import_module("changeagent")  # once, before the seeds are forked
-            run(self.command, "authority", "sign", self.authority, "client", KEY_CLIENT, "--read-keys", KEY_PREFIX,
-                "--write-keys", KEY_PREFIX, "--write", "shop/*")
-            shutil.copy(os.path.join(self.authority, KEY_CLIENT + ".cred"), self.certificate(KEY_CLIENT, 0, 0))
+        importlib.import_module("changeagent")  # once, before the seeds are forked
+        run(self.command, "authority", "sign", self.authority, "client", KEY_CLIENT, "--read-keys", KEY_PREFIX,
+            "--write-keys", KEY_PREFIX, "--write", "shop/*")
+        shutil.copy(os.path.join(self.authority, KEY_CLIENT + ".cred"), self.certificate(KEY_CLIENT, 0, 0))
         for client in clients:
             self.sign_all(client)
 
@@ -126,6 +103,5 @@ class Product:
                    for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)]
         objects = [os.path.join(self.root, "build", "plain", path[:-2] + ".o") for path in sources]
         run("gcc", "-std=gnu23", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
-            *([] if self.has_keys else ["-DWITHOUT_KEYS"]),
             "-I", self.root, os.path.join(HERE, "consumer.c"), *objects, "-Wl,--as-needed", *LIBRARIES,
             "-o", self.c_consumer)

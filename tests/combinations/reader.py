@@ -222,7 +222,7 @@ class Reader:
         self.error = name
         may_await_reset = bool(self.named) and self.named.may_await_reset()
         self.oracle.on_error(name, " ".join(text[-300:].split()), self.is_fresh, may_await_reset)
-        if name == "E_HISTORY" and self.world.followers.tells_fork_id:
+        if name == "E_HISTORY":
             self.oracle.check_fork_id(int(("0", *FORK_ID.findall(text))[-1]))
 
     def on_exit(self, is_expected):

@@ -79,14 +79,10 @@ class Combinations(Suite):
                 seeds = list(itertools.islice(found, len(seeds)))
                 harness.check(seeds, "no seed has these choices")
             self.product = product = Product(options.checkout, options.nodes, options.libraries, shared)
-            product.prepare([entry for name, entry in CREDENTIALS.items()
-                             if entry.client and not choices.is_missing(product, ("credentials", name))])
-            for name, folder in choices.RELEASES.items():
-                if folder and not product.add_earlier(folder):
-                    print("     seeds are played without %s, which needs build/%s" % (name, folder), flush=True)
-            playable = [seed for seed in seeds if choices.is_playable(product, self.scenario_of(seed))]
-            yield playable
-        self.skip("combinations", sorted(set(seeds) - set(playable)), "this checkout lacks one of its choices")
+            product.prepare([entry for entry in CREDENTIALS.values() if entry.client])
+            if not product.add_earlier():
+                print("     seeds are played without release 1.5.0, which tests/cluster/build-older builds", flush=True)
+            yield seeds
 
     def scenario_of(self, seed: int) -> choices.Scenario:
         return choices.reduced(self.product, choices.draw(seed))

@@ -46,7 +46,7 @@ export class World {
     await this.cluster("up", nodeCount);
     this.nodes = JSON.parse(readFileSync(`${this.dir}/cluster/cluster.json`));
     this.endpoints = this.nodes.map(node => node.api).join(",");
-    await eventually(async () => assert.match(await this.command("cluster", "config", "show"), /feature_level\s+([5-9]|\d\d)/));
+    await eventually(async () => assert.match(await this.command("cluster", "config", "show"), /feature_level\s+(1[5-9]|[2-9]\d)/));
     const lines = [];
     for (const [name, flags] of Object.entries(TOKENS)) {
       const output = await run(`${BIN}/changeagent-gateway`, "--new-token", name, ...flags);

@@ -68,7 +68,7 @@ class MachineEvents:
         was_in_trial = machine.is_running() and machine.is_in_trial()
         machine.send(signal.SIGABRT)
         time.sleep(1)
-        if was_in_trial and not machine.has("earlier"):
+        if was_in_trial:
             require(not machine.is_in_trial(), "crash-leaves-a-trial", machine)
         self.fleet.kept_edits.pop(machine, None)
         if machine.process is not None and machine.process.poll() is not None:

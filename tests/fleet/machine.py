@@ -10,7 +10,7 @@ import sys
 import time
 
 from cluster import LARGE_FILE, READS, as_files, set_cut
-from programs import EARLIER_PROGRAMS, LEVEL7, PREFIX, PROGRAMS, ROOT, require, run
+from programs import EARLIER, PREFIX, PROGRAMS, ROOT, require, run
 from service import COMMANDS, OBSTACLES, Load, Service, contents
 
 FLAGS = {"mode": ("mode", "0640"), "allow-empty": ("allow-empty", None), "keep-old": ("keep-old", "5s"),
@@ -71,8 +71,7 @@ class Machine:
         settings: list[tuple[str, str | None]] = [("prefix", prefix), ("consumer", self.name)]
         if not self.has("renewing"):
             settings.append(("credentials", "../ca/%s.cred" % self.certificate))
-        if self.has("sqlite") or not self.has("level7"):
-            settings.append(("sqlite", "live.db") if self.has("sqlite") else ("audit-ignore", "*.pid"))
+        settings.append(("sqlite", "live.db") if self.has("sqlite") else ("audit-ignore", "*.pid"))
         for trait in sorted(self.traits & COMMANDS.keys()):
             is_url = self.has("url") and trait in ("reload", "health")
             settings.append((trait.removesuffix("-constant"),
@@ -94,14 +93,12 @@ class Machine:
         return ["--config", "sync.zpl"] if self.has("config") else ["--instance", str(self.home / "sync")]
 
     def program(self) -> list[str | pathlib.Path]:
-        checkout = LEVEL7 if self.has("level7") else ROOT
+        checkout = EARLIER if self.has("earlier") else ROOT
         if self.has("python"):
             return [sys.executable, "-B", ROOT / "tests/fleet/mirror.py", checkout / "client/python"]
         if self.has("node"):
             return ["node", ROOT / "tests/fleet/mirror.mjs", checkout / "build/node/index.js"]
-        if self.has("level7"):
-            return [LEVEL7 / "build/bin/changeagent", "sync"]
-        return [(EARLIER_PROGRAMS if self.has("earlier") else PROGRAMS) / "changeagent", "sync"]
+        return [(EARLIER / "build/bin" if self.has("earlier") else PROGRAMS) / "changeagent", "sync"]
 
     def spawn(self, arguments: list[str]) -> subprocess.Popen[bytes]:
         host = [*WITH_HOST_NAME, self.home.name] if self.has("clone") else []

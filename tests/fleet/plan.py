@@ -8,15 +8,14 @@ ENDINGS = ("wait",) * 7 + ("retry", "retry", "resume", "promote", "abort", "supe
 # The kinds of events, and the share of the seeds that have each.
 KINDS = {"release": 0.7, "edit": 0.6, "lock": 0.3, "hang": 0.45, "stray": 0.3, "restart": 0.4, "once": 0.3,
          "keys": 0.4, "rewrite": 0.25, "obstacle": 0.25, "absence": 0.3, "scale": 0.15, "servers": 0.2}
-NEW_FLAGS = ("no-hard-links", "private-group")  # the earlier release lacks them
 STEP_COUNT = 12
 MACHINES_MAX = 5
 
 
 class Planner:
-    def __init__(self, seed: int, uses_earlier: bool, uses_new_flags: bool) -> None:
+    def __init__(self, seed: int, uses_earlier: bool) -> None:
         self.random = random.Random(seed)
-        self.uses_earlier, self.uses_new_flags = uses_earlier, uses_new_flags
+        self.uses_earlier = uses_earlier
         self.kinds = [kind for kind, share in KINDS.items() if self.random.random() < share]
         self.has_patches = seed % 2 == 1
         self.is_large = self.random.random() < 0.15
@@ -36,7 +35,7 @@ class Planner:
         traits += self.one(*[""] * 8, "render", "render", "render-constant").split()
         traits += self.some(check_at_dir=0.2 * ("check" in traits), health_interval=0.3 * ("health" in traits),
                             command_timeout=0.3)
-        return [trait for trait in traits if self.uses_new_flags or trait not in NEW_FLAGS]
+        return traits
 
     def join(self) -> list[str]:
         name = "m%d" % len(self.machines)
@@ -48,16 +47,14 @@ class Planner:
         traits += [kind] if kind != "directory" else self.some(expire=0.15, own_certificate=0.1)
         traits += self.some(mode=0.2, hold=0.1 * (kind == "directory" and "own-certificate" not in traits))
         traits += self.one("", "", "", "", "config", "instance").split()
-        # The earlier release has faults that edits, locks and ignored files would show.
-        if self.random.random() < 0.4 and self.uses_earlier and "lock" not in self.kinds:
-            traits = [trait for trait in traits if trait not in NEW_FLAGS] + ["earlier"]
+        if self.random.random() < 0.4 and self.uses_earlier:
+            traits.append("earlier")
             self.earlier.add(name)
         self.machines.append(name)
         return [" ".join(["join", name, *traits])]
 
-    def machine(self, may_be_earlier: bool = True) -> str:
-        names = [name for name in self.machines if may_be_earlier or name not in self.earlier] or ["none"]
-        return self.one(names[0], *names)
+    def machine(self) -> str:
+        return self.one(self.machines[0], *self.machines)
 
     def write(self, *words: str) -> list[str]:
         return [" ".join([*words, *self.some(wait=0.7)])]
@@ -72,7 +69,7 @@ class Planner:
                                    "delete", "rollback", "undo", "undo", "wipe"))
 
     def edit(self) -> list[str]:
-        return [" ".join(["edit", self.machine(False), self.one("app.conf", "app.conf", "app.conf", "extra.conf"),
+        return [" ".join(["edit", self.machine(), self.one("app.conf", "app.conf", "app.conf", "extra.conf"),
                           self.one(*CONTENTS), *self.some(load=0.45, in_place=0.5, later=0.5)])]
 
     def release(self) -> list[str]:
@@ -93,7 +90,7 @@ class Planner:
         return [" ".join(["restart", name, *words])]
 
     def once(self) -> list[str]:
-        name = self.machine(False)
+        name = self.machine()
         return [*(["stop " + name, "publish " + self.one(*CONTENTS)] * (self.random.random() < 0.6)), "once " + name]
 
     def lock(self) -> list[str]:
@@ -111,16 +108,14 @@ class Planner:
     def event(self, may_release: bool = True) -> list[str]:
         kind = self.one("publish", *(kind for kind in self.kinds for _ in range(1 + (kind in ("release", "edit")))
                                      if may_release or kind != "release"))
-        name, current = self.machine(), self.machine(False)
+        name = self.machine()
         choices = {
-            "rewrite": ["rewrite"], "stray": ["stray " + current],
+            "rewrite": ["rewrite"], "stray": ["stray " + self.machine()],
             "hang": ["fault %s hung" % name] * 2 + ["fault %s slow" % name],
             "obstacle": ["fault %s %s" % (name, fault) for fault in (
                 "render-fails", "check-fails", "check-hangs", "reload-fails")] + ["repair " + name] * 2,
             "absence": [word + " " + name for word in ("stop", "kill", "crash", "pause", "cut", "repair", "repair")],
             "servers": ["outage 1 n1", "outage 5 n2", "outage 40 n1 n2 n3", "trim", "backup", "restore", "restore"]}
-        if kind == "rewrite" and self.earlier:
-            return []
         return [self.one(*choices[kind])] if kind in choices else list(getattr(self, kind)())
 
     def steps(self) -> list[str]:

@@ -8,9 +8,7 @@ from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("CHANGEAGENT_BIN", ROOT / "build/bin"))
-HAS_ALL_RELEASES = "ALL_RELEASES" in os.environ
-EARLIER_PROGRAMS = ROOT / "build" / ("level10" if HAS_ALL_RELEASES else "version1.4") / "build/bin"
-LEVEL7 = ROOT / "build/level7"
+EARLIER = ROOT / "build/version1.5"  # kit.releases is not imported, because every simulation would load the harness
 PREFIX = "web/"
 BEGIN = time.monotonic()
 

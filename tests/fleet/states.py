@@ -7,7 +7,7 @@ from machine import MIRRORS, Machine
 
 
 def sends_heartbeats(machine: Machine) -> bool:
-    return not machine.has("level7", "cron")
+    return not machine.has("cron")
 
 
 def is_edited(fleet: Fleet, machine: Machine) -> bool:
@@ -21,12 +21,11 @@ def is_edited(fleet: Fleet, machine: Machine) -> bool:
 
 
 def state_of_live(fleet: Fleet, machine: Machine, current: str) -> str:
-    """The release of feature level 7 does not look at its service or its files."""
     if machine.service.has_failed(current) or machine.has("renewing") and certificates.has_rejected(machine):
         return "failed"
-    if machine.has("health") and not machine.is_well() and not machine.has("level7"):
+    if machine.has("health") and not machine.is_well():
         return "unhealthy"
-    if is_edited(fleet, machine) and not machine.has("level7"):
+    if is_edited(fleet, machine):
         return "edited"
     loaded = machine.loaded().app
     return "ok" if loaded == current else "trying" if loaded in fleet.trials else "behind"
@@ -36,9 +35,7 @@ def states_of_absent(fleet: Fleet, machine: Machine, current: str) -> set[str]:
     if sends_heartbeats(machine):  # its last report counts only while a member does not answer
         return {"unknown", "failed", "unhealthy", "edited"} if fleet.cluster.lost else {"silent"}
     is_current = machine.loaded().app in (current, *fleet.trials)
-    if machine.has("cron"):
-        return {"behind"} if not is_current else {"ok", "behind"} if fleet.cluster.was_restored else {"ok"}
-    return {"behind", "failed", *["ok"] * is_current}  # it may have gone before its last report
+    return {"behind"} if not is_current else {"ok", "behind"} if fleet.cluster.was_restored else {"ok"}
 
 
 def allowed_states(fleet: Fleet, hosts: list[Machine], current: str) -> set[str]:
@@ -48,8 +45,6 @@ def allowed_states(fleet: Fleet, hosts: list[Machine], current: str) -> set[str]
     if not live:
         return states_of_absent(fleet, hosts[0], current)
     states = {state_of_live(fleet, host, current) for host in live}
-    if hosts[0].has("level7"):  # it reports the prefix, and not its trial
-        return states | {"ok"} if "trying" in states else states
     is_member_hidden = "hidden" in fleet.cluster.lost.values()  # any host may be connected to that member
     if is_member_hidden and states & {"ok", "trying", "behind"}:
         states.add("unknown")

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 from kit.node_library import need_library
 from plan import Planner
-from programs import EARLIER_PROGRAMS, HAS_ALL_RELEASES, LEVEL7, PROGRAMS, ROOT
+from programs import EARLIER, PROGRAMS, ROOT
 from seeds import Result, Suite
 from watched_plan import WatchedPlanner
 
@@ -65,20 +65,16 @@ class Fleet(Suite):
         self.scripts = {"steps": split_steps(self.options.steps)} if self.options.steps else {}
         if self.options.stories is not None:
             stories = read_stories()
-            usual = [name for name in stories if HAS_ALL_RELEASES or "level7" not in str(stories[name])]
-            self.scripts = {name: stories[name] for name in self.options.stories or usual}
+            self.scripts = {name: stories[name] for name in self.options.stories or stories}
         if self.scripts:
             seeds[:] = range(len(self.scripts))
-        help_text = subprocess.run([PROGRAMS / "changeagent", "help", "sync"], capture_output=True, text=True).stdout
-        self.has_new_flags = "--no-hard-links" in help_text
         if subprocess.run([*NAMESPACES, "true"], capture_output=True).returncode != 0:
             self.skip("the simulated fleet", seeds, "it needs root, to create namespaces")
             yield []
             return
         playable = seeds
         for trait, is_there, reason in (
-                ("earlier", EARLIER_PROGRAMS.exists(), "tests/cluster/build-older has not built the earlier release"),
-                ("level7", LEVEL7.exists(), "tests/cluster/build-older has not built the release of feature level 7"),
+                ("earlier", (EARLIER / "done").exists(), "tests/cluster/build-older has not built release 1.5.0"),
                 ("node", shutil.which("node"), "node is not installed")):
             if not is_there and (skipped := self.seeds_with(trait, playable)):
                 self.skip("the simulated fleet", skipped, reason)
@@ -94,9 +90,8 @@ class Fleet(Suite):
     def steps_of(self, seed: int) -> list[str]:
         if self.scripts:
             return list(self.scripts.values())[seed]
-        if self.options.watched:
-            return WatchedPlanner(seed, HAS_ALL_RELEASES).steps()
-        return Planner(seed, seed % 4 == 0, self.has_new_flags).steps()
+        planner = WatchedPlanner if self.options.watched else Planner
+        return planner(seed, uses_earlier=seed % 4 == 0).steps()
 
     def play(self, seed: int) -> Result:
         processors = sorted(os.sched_getaffinity(os.getppid()))

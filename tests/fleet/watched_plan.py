@@ -2,8 +2,8 @@
 import itertools
 import random
 
-KINDS = ["sync"] * 8 + ["sync level7"] * 3 + ["cron", "renewing", "renewing", "python", "node", "python level7",
-                                              "node level7"]
+KINDS = ["sync"] * 8 + ["sync earlier"] * 3 + ["cron", "renewing", "renewing", "python", "node", "python earlier",
+                                               "node earlier"]
 EDITS = ("static.conf v7", "sub/static.conf hotfix", "sub/added x", "added empty", "static.conf gone",
          "sub/static.conf gone")
 # Consecutive seeds take turns, so that a few cover all of them.
@@ -12,9 +12,9 @@ LOSSES = ("replica hidden", "leader killed", "replica killed", "replica hidden",
 
 
 class WatchedPlanner:
-    def __init__(self, seed: int, uses_level7: bool) -> None:
+    def __init__(self, seed: int, uses_earlier: bool) -> None:
         self.seed, self.random = seed, random.Random(seed)
-        self.kinds = [kind if uses_level7 else kind.removesuffix(" level7") for kind in KINDS]
+        self.kinds = [kind if uses_earlier else kind.removesuffix(" earlier") for kind in KINDS]
         self.machines: dict[str, set[str]] = {}  # the kind of each
         self.machine_numbers, self.versions = itertools.count(), itertools.count(2)
         self.has_trial = False
@@ -33,7 +33,7 @@ class WatchedPlanner:
         if "sync" in kind and (not self.machines or self.random.random() < 0.8):
             traits.append("health")
             if self.random.random() < 0.3:
-                traits += ["health-interval", *["audit-interval"] * ("level7" not in kind)]
+                traits += ["health-interval", "audit-interval"]
         self.machines[name] = set(kind.split())
         return " ".join(["join", name, *traits, *(word for word in kind.split() if word != "sync")])
 
@@ -81,8 +81,7 @@ class WatchedPlanner:
 
     def clone(self) -> list[str]:
         """A brief clone writes the last report, which must not hide the fault of the original."""
-        earlier = self.names("level7")
-        original = self.one(*(name for name in self.names("sync", "python", "node") if name not in earlier))
+        original = self.machine("sync", "python", "node")
         name = "m%d" % next(self.machine_numbers)
         steps = ["clone %s %s" % (original, name), "wait 8"]
         if self.random.random() < 1 / 3:

@@ -144,7 +144,7 @@ class Writes:
         named = {row["name"].partition("@")[0] for row in report.get("not_counted", ())}
         machines = [machine for machine in self.fleet.all() if machine.name in counted]
         require(any(machine.is_well() or not machine.has("health") or machine.has("no-audit", "render-constant")
-                    or machine.is_edited() or machine.has("earlier") or machine.service.has_passed_lately()
+                    or machine.is_edited() or machine.service.has_passed_lately()
                     for machine in machines) or not machines, "success-but-all-sick", *machines)
         for machine in self.fleet.all():
             if machine.name not in counted:

@@ -26,9 +26,6 @@ def client_requests():
             for name, body in found if name != "credit"}
 
 
-HAS_KEYS = "watch_keys" in client_requests()  # earlier releases have no watches, TTLs or permissions by key
-
-
 def routes():
     text = read("gateway/**/routes.def").replace("\\\n", " ")
     names = dict(re.findall(r'^PARAM\((\w+),\s*"([^"]+)"', text, re.M))
@@ -43,7 +40,6 @@ def routes():
 
 
 CONSUL_ROUTES = re.findall(r"^CONSUL_ROUTE\((\w+),", read("gateway/**/routes.def"), re.M)
-HAS_REPORTS = any(route.name == "consumer_report" for route in routes())
 
 
 def visible_fields():

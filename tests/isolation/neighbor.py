@@ -9,7 +9,6 @@ from kit.checkpoints import begin_record, end_record, record
 from kit.harness import check, tool
 from kit.validators import Validator
 import names
-from definitions import HAS_KEYS, HAS_REPORTS
 from zmq.utils import z85
 
 
@@ -50,9 +49,9 @@ class Neighbor:
         chance = self.chance
         key, tags = chance.choice(self.names), chance.sample(self.names, chance.randint(1, 3))
         if chance.random() < 0.2:
-            inherits = chance.random() < 0.5 and self.world.level >= 3
+            inherits = chance.random() < 0.5
             return {"key": key, "delete": True, **({} if inherits else {"tags": tags})}
-        if HAS_KEYS and "/" in key and chance.random() < 0.2:
+        if "/" in key and chance.random() < 0.2:
             return {"key": key, "data": secret(chance),
                     "headers": {"changeagent-ttl": str(chance.randint(9999, 99999))}}
         optional = {"key": key, "type": chance.randrange(9), "headers": {secret(chance)[:20]: secret(chance)},
@@ -88,7 +87,7 @@ class Neighbor:
         return self.chance.choice(self.names + names.B_TERMS)
 
     def selector(self):
-        by_prefix = HAS_KEYS and self.chance.random() < 0.3
+        by_prefix = self.chance.random() < 0.3
         return {"prefix": self.chance.choice(names.B_PATHS)} if by_prefix else {"tag": self.term()}
 
     def report_failure(self):
@@ -116,9 +115,8 @@ class Neighbor:
         label = chance.choice(names.B_LABELS)
         place = {"name": label, "position": world.last_id - chance.randrange(2), "history": world.hello["history"]}
         world.put(label.partition(".")[0], place, consumer=True)
-        if HAS_REPORTS:
-            self.report_failure()
-            self.report_without_permission()
+        self.report_failure()
+        self.report_without_permission()
         world.put("operator", {**self.selector(), "changes_s": chance.randint(10 ** 4, 10 ** 5)}, rule=True)
         world.put("operator", {"name": label, **self.selector(), "on_failure": 1, "timeout_ms": 50,
                                "url": "http://127.0.0.1:%d/%s" % (self.closed_port, secret(chance)[:20])},

@@ -136,7 +136,7 @@ class Play:
 
     def wait_for_change(self, pair, is_stream):
         """A long poll or stream of A is open while B writes. It ends with a change for A."""
-        by_key = self.chance.choice([{}, {"prefix": "flags/"}, {"key": "flags/2"}]) if definitions.HAS_KEYS else {}
+        by_key = self.chance.choice([{}, {"prefix": "flags/"}, {"key": "flags/2"}])
         since, tags = self.worlds[0].last_id, self.chance.choice([[], ["south/a"], ["south/*"], ["common", "south/a"]])
         if isinstance(pair[0], Certificate):
             request = {"verb": "list", "since": since, "tags": tags, "block_ms": PATIENCE_S * 1000, **by_key}
@@ -313,8 +313,6 @@ class Play:
 
     def check_names_of_writers(self):
         """B writes a change that A may read. The operator is shown its name, and A is not."""
-        if "writer_name" not in self.requests:
-            return
         for world in self.worlds:
             cli("authority", "sign", world.authority.dir, "client", names.B_GUEST, "--write-keys", "flags/")
             guest = Patient(world, names.B_GUEST)
@@ -362,15 +360,12 @@ class Play:
             world.fill_segment()  # so that the trim also deletes the index
         first_id = self.worlds[0].last_id + 1
         self.share_with_a()
-        if definitions.HAS_KEYS:
-            self.watch_while_neighbors_expire()
-            self.expire_key_of_a()
+        self.watch_while_neighbors_expire()
+        self.expire_key_of_a()
         self.play_round(Neighbor.change_tables, Neighbor.hold_log)
         self.trim(first_id)
-        if definitions.HAS_KEYS:
-            self.probe_trimmed_tags()
-        if "current" in self.requests["list"]:
-            self.probe_current_values()
+        self.probe_trimmed_tags()
+        self.probe_current_values()
         self.play_round(Neighbor.hold_log, Neighbor.keep_tag)
         self.ask_cached_routes()
         self.check_coverage()

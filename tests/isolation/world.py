@@ -5,24 +5,24 @@ import time
 import msgpack
 import names
 import zmq
-from definitions import CHECKOUT, HAS_KEYS, HAS_REPORTS
 from kit.changes import write
 from kit.commands import cli
 from kit.credentials import Authority, Client, fields_of
 from kit.gateway import Gateway, new_token, token_flags
 from kit.harness import check, status, tool, wait_for
-from kit.nodes import feature_level
+from kit.nodes import wait_level
+from kit.releases import OLDER_LEVEL
 from kit.retention import configure
 from zmq.utils import z85
 
 SEGMENT_MIB = 64
-# With a share of the CPU, the length of a page would depend on the load. Earlier releases have no such limit.
-LIMITS = ["cpu_percent=100"] if os.path.exists(os.path.join(CHECKOUT, "docs", "limits.md")) else []
+# With a share of the CPU, the length of a page would depend on the load.
+LIMITS = ["cpu_percent=100"]
 
 
 def report_flags(name):
     """With the default rate, whether a report is rejected would depend on the speed of the machine."""
-    return ["--report-as", name, "--limit", "report_rate=100000"] if HAS_REPORTS else []
+    return ["--report-as", name, "--limit", "report_rate=100000"]
 
 
 class Credentials:
@@ -33,7 +33,7 @@ class Credentials:
         clients = {"south": (names.A_READ, names.A_WRITE, names.A_READ_KEYS + names.A_RELEASE_KEYS,
                              names.A_WRITE_KEYS + names.A_RELEASE_KEYS),
                    **dict.fromkeys(names.B_CLIENTS, (names.B_TERMS, names.B_TERMS, names.B_PATHS, names.B_PATHS))}
-        permissions = ["--read", "--write"] + (["--read-keys", "--write-keys"] if HAS_KEYS else [])
+        permissions = ["--read", "--write", "--read-keys", "--write-keys"]
         for name, granted in clients.items():
             flags = [word for flag, terms in (*zip(permissions, granted), ("--limit", LIMITS))
                      for term in terms for word in (flag, term)]
@@ -52,8 +52,7 @@ class World:
         self.node = sandbox.cluster(1, {"node": {"credentials": self.authority.file("n1")},
                                         "api": {"keyed_listen": self.api, "keyed_stream": self.stream}}).nodes[0]
         self.plain = self.node.places()["api"]
-        wait_for("the feature level", lambda: feature_level(self.node) > 1)
-        self.level = feature_level(self.node)
+        wait_level(self.node, OLDER_LEVEL)
         self.clients = {client: Client(self, client) for client in ["operator", "south", *names.B_CLIENTS]}
         self.hello = self.operator("hello")
         self.born = self.hello["born"]  # of all writes

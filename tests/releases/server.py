@@ -7,7 +7,7 @@ from kit.commands import cli, command
 from kit.credentials import Authority
 from kit.harness import Sandbox, tool, wait_leader
 from kit.nodes import wait_level
-from kit.releases import LEVEL
+from kit.releases import LEVEL, OLDER_LEVEL
 
 
 class Server:
@@ -21,7 +21,7 @@ class Server:
             "node": {"credentials": self.authority.file("n1")}, "storage": {"ballast_mib": 0, "disk_low_mib": 1},
             "api": {"keyed_listen": self.keyed, "keyed_stream": stream}})
         cluster.up()
-        wait_level(self.node, 5 if "CHANGEAGENT_BIN" in os.environ else LEVEL)
+        wait_level(self.node, OLDER_LEVEL if "CHANGEAGENT_BIN" in os.environ else LEVEL)
         self.backup_path = os.path.join(sandbox.dir, "backup")
 
     def connection(self, certificate: str) -> list[str]:

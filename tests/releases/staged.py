@@ -17,7 +17,7 @@ from kit.files import text_of
 from kit.gate import Gate
 from kit.harness import ask, check, wait_for
 from kit.keys import expect, scan_at, trim
-from kit.releases import LEVEL7, older_programs
+from kit.releases import older_programs
 from kit.stages import Files, Fleet, Machine, version
 from server import Server
 from staged_trace import Trace, stage_sizes
@@ -34,8 +34,12 @@ RENDER_V0 = RENDER + 'cd "$CHANGEAGENT_DIR" && echo v0 >0-first && echo v0 >z-la
 
 
 def mixes_releases(seed: int) -> bool:
-    """Returns true if the seed uses the programs of feature level 7."""
-    return seed % 3 == 0 and "ALL_RELEASES" in os.environ
+    """Returns true if the seed also uses the programs of release 1.5.0."""
+    return seed % 4 == 0
+
+
+def name_release(program: str) -> str:
+    return " (1.5.0)" * (program != CHANGEAGENT)
 
 
 def is_affected(machine: Machine) -> bool:
@@ -47,7 +51,7 @@ class Release:
     """What was drawn for the release of one version."""
     stages: list[str]
     bake: str
-    program: str = CHANGEAGENT
+    program: str
     fault: str = ""
     at_once: Optional[int] = None
     pause: str = ""  # "approve" or "no-promote": it stops after `pause_after` stages
@@ -57,10 +61,6 @@ class Release:
     supersedes: bool = False
     may_lack_body: bool = False  # the publisher was killed early
     is_skipped: bool = False  # `release promote` has been run
-    may_be_cut_short: bool = False  # an earlier publisher has rewritten a plan that it cannot follow
-
-    def needs_current_publisher(self) -> bool:
-        return bool(self.at_once) or self.pause == "approve"
 
     def flags(self, ready: int, is_first: bool) -> list[str]:
         head, rest = self.stages[:self.pause_after], self.stages[self.pause_after:]
@@ -84,9 +84,10 @@ class StagedScenario:
         self.published = {"v0"}  # the versions that the prefix has had, also before a restore
         self.promoted: set[str] = set()
         self.releases: dict[str, str] = {}  # the version of each release id
-        self.earlier = os.path.join(older_programs(LEVEL7), "changeagent") if mixes_releases(seed) else ""
+        self.programs = [CHANGEAGENT, older_programs() + "/changeagent"] if mixes_releases(seed) else [CHANGEAGENT]
+        self.program_random = random.Random("programs %d" % seed)  # so that the events do not depend on the programs
         self.gone: list[Machine] = []  # they were replaced
-        self.drawn = Release([], "")
+        self.drawn = Release([], "", CHANGEAGENT)
         self.previous = self.candidate = "v0"
         self.events: list[str] = []  # of this round
         self.disturbed: set[Machine] = set()
@@ -97,14 +98,12 @@ class StagedScenario:
     def affected(self) -> list[Machine]:
         return list(filter(is_affected, self.participants()))
 
-    def current_machines(self) -> list[Machine]:
-        """The affected machines that run the programs of this tree."""
-        return [machine for machine in self.affected() if machine.program == CHANGEAGENT]
-
     def may_lack_evidence(self) -> bool:
-        """A machine that is gone, or of an earlier release, cannot say whether a version affects it."""
-        return (not is_affected(self.fleet.machines[0]) and not self.current_machines() and
-                bool(self.gone or self.affected()))
+        """A machine that is gone cannot say whether a version affects it."""
+        return not self.affected() and bool(self.gone)
+
+    def draw_program(self) -> str:
+        return self.program_random.choice(self.programs)
 
     def chance(self, share: float) -> bool:
         return self.random.random() < share
@@ -234,20 +233,15 @@ class StagedScenario:
             return len(heads) > count
         return Gate(self.server.keyed, should_hold)
 
-    def draw_new_features(self, drawn: Release) -> None:
+    def draw_release(self) -> Release:
+        stages, bake = self.random.choice(STAGES).split(","), self.random.choice(["0s", "0s", "1s"])
+        drawn = Release(stages, bake, self.draw_program())
         drawn.at_once = self.random.choice([None, None, None, 1, 2])
         drawn.pause = self.random.choice(["", "", "", "approve", "approve", "no-promote"])
         drawn.supersedes = self.chance(0.15)
-        if self.chance(0.2) and self.current_machines() and is_affected(canary := self.fleet.machines[0]):
-            drawn.sick = self.random.choice(self.current_machines())
+        if self.chance(0.2) and self.affected() and is_affected(canary := self.fleet.machines[0]):
+            drawn.sick = self.random.choice(self.affected())
             drawn.includes_sick = drawn.sick is canary or self.chance(0.6)
-
-    def draw_release(self) -> Release:
-        drawn = Release(self.random.choice(STAGES).split(","), self.random.choice(["0s", "0s", "1s"]))
-        if self.earlier and self.affected() == self.participants() and self.chance(0.4):
-            drawn.program, drawn.pause = self.earlier, self.random.choice(["", "", "no-promote"])
-        else:
-            self.draw_new_features(drawn)
         drawn.pause_after = self.random.randint(1, len(drawn.stages) - 1) if drawn.pause else 0
         if self.affected():
             drawn.fault = self.random.choice([""] * 14 + FAULTS + ["one machine", "one render"])
@@ -268,7 +262,7 @@ class StagedScenario:
                 ((machine := self.random.choice(machines)).home / ("fails-%s-%s" % (step, name))).touch()
             drawn.fault = "the %s of %s fails" % (step, machine.name) if machines else ""
         self.notes.append("%s: %d files, %s%s %s" % (name, len(self.versions[name]), " ".join(self.flags()),
-                                                     " by level 7" * (drawn.program != CHANGEAGENT), drawn.fault))
+                                                     name_release(drawn.program), drawn.fault))
 
     def ready(self) -> list[Machine]:
         return [each for each in self.participants() if each is not self.drawn.sick or self.drawn.includes_sick]
@@ -288,31 +282,14 @@ class StagedScenario:
         self.notes.append("%s: exit code %d: %s" % (command, code, " | ".join(output.splitlines()[-4:])[-500:]))
         return code
 
-    def command(self, action: str, *flags: str, program: str = CHANGEAGENT) -> int:
+    def command(self, action: str, *flags: str) -> int:
         """Runs `publish` of the candidate, or an action of `release` on its release."""
         which = [] if action == "publish" else self.release_id()
-        with self.using(program):
+        with self.using(program := self.draw_program()):
             done = (self.fleet.publish(self.versions[self.candidate], *flags, code=None) if action == "publish"
                     else self.fleet.release(action, *which, *flags, code=None))
-        words = " ".join([action, *flags, *["by level 7"] * (program != CHANGEAGENT)])
+        words = " ".join([action, *flags]) + name_release(program)
         return self.note_exit(words, done.returncode, done.stdout + done.stderr)
-
-    def allows_earlier(self) -> bool:
-        """An earlier publisher takes the answer of an unaffected machine for a pass. It gives up on a plan that it
-        cannot follow only after --wait, which is short if there are events."""
-        return (bool(self.earlier) and self.affected() == self.participants() and
-                (bool(self.events) or not self.drawn.needs_current_publisher()))
-
-    def resume_with_earlier(self) -> int:
-        """Invariant 12."""
-        drawn, state = self.drawn, self.fleet.document(self.fleet.plan_key).get("state")
-        drawn.may_be_cut_short |= drawn.needs_current_publisher() or drawn.includes_sick
-        code, trace = self.command("resume", program=self.earlier), self.trace()
-        if drawn.needs_current_publisher() and state != "promoted" and self.candidate in self.published:
-            check(drawn.pause != "approve", "an earlier resume has passed an approval")
-            missing = {each.name for each in self.ready() if each not in self.disturbed} - set(trace.tried)
-            check(not missing, "an earlier resume has skipped the rounds of %s" % sorted(missing))
-        return code
 
     def has_plan_without_body(self) -> bool:
         plan = self.fleet.document(self.fleet.plan_key)
@@ -321,18 +298,11 @@ class StagedScenario:
 
     def take_over(self, flags: list[str]) -> Optional[int]:
         """Continues after the death of the publisher. Returns the exit code, or None after an abort."""
-        action = self.random.choice(["resume", "resume", "publish", "abort"] +
-                                    ["earlier resume", "earlier resume", "earlier promote"] * self.allows_earlier())
+        action = self.random.choice(["resume", "resume", "publish", "abort"])
         if action == "abort":
             self.notes.append("abort")
             self.abort()
             return None
-        if action == "earlier resume":
-            code = self.resume_with_earlier()
-            return self.command("resume") if code == 0 and self.drawn.may_be_cut_short else code
-        if action == "earlier promote":
-            self.drawn.is_skipped = True
-            return self.command("promote", program=self.earlier)
         if action == "resume":
             return self.command("resume")
         if self.fleet.document(self.fleet.plan_key).get("state") != "running" or self.events:
@@ -365,7 +335,8 @@ class StagedScenario:
         """A machine that still waits restarts or is replaced while the canary tries the version."""
         canary, machine = self.fleet.machines[0], self.random.choice(self.waiting_machines())
         (hold := canary.home / ("holds-health-" + self.candidate)).touch()
-        publisher = self.fleet.start_publisher(self.versions[self.candidate], *self.flags(), "--wait", "20s")
+        with self.using(self.drawn.program):
+            publisher = self.fleet.start_publisher(self.versions[self.candidate], *self.flags(), "--wait", "20s")
         wait_for("the canary", lambda: self.candidate in canary.noted("holds-health") or publisher.poll() is not None)
         self.disturbed.add(machine)
         if (number := self.random.choice([signal.SIGTERM, signal.SIGKILL, None])) is None:
@@ -378,13 +349,10 @@ class StagedScenario:
         return self.note_exit("publish", publisher.wait(100), text_of(self.home / "publisher.log"))
 
     def waiting_machines(self) -> list[Machine]:
-        return [machine for machine in self.current_machines() if machine is not self.fleet.machines[0]]
+        return [machine for machine in self.affected() if machine is not self.fleet.machines[0]]
 
     def release_with_events(self) -> Optional[int]:
         events, is_killed = self.draw_events(), self.chance(0.35)
-        if self.earlier and self.drawn.needs_current_publisher() and self.chance(0.6):
-            self.events.append("short wait")
-            is_killed = self.chance(0.5)
         flags = [*self.flags(), "--wait", "3s" if events or self.events else "60s"]
         if self.restore in events:
             self.server.back_up()
@@ -426,13 +394,10 @@ class StagedScenario:
     def try_to_get_past_pause(self) -> None:
         """None of these commands may continue the release."""
         rest = ["--bake", "0s", "--large", "--wait", "3s" if self.events else "60s"]
-        attempt = self.random.choice(["", "resume", "other stages", "no approve"] +
-                                     ["earlier"] * 3 * self.allows_earlier())
+        attempt = self.random.choice(["", "resume", "other stages", "no approve"])
         if attempt == "resume":
             self.command("resume")
-        elif attempt == "earlier":
-            self.resume_with_earlier()
-        elif attempt == "other stages" and not self.events and not self.drawn.may_be_cut_short:
+        elif attempt == "other stages" and not self.events:
             check(self.command("publish", "--stages", "100%", *rest) == 10, "other stages were not rejected")
         elif attempt == "no approve" and self.drawn.pause == "approve" and not self.events:
             self.command("publish", "--stages", ",".join(self.drawn.stages), *rest)
@@ -448,7 +413,7 @@ class StagedScenario:
             self.disturbed.remove(new)
         if self.chance(0.2):
             self.drawn.is_skipped = True
-            return self.command("promote", program=self.earlier if self.allows_earlier() else CHANGEAGENT)
+            return self.command("promote")
         if self.drawn.pause == "approve":
             return self.command("approve")
         if self.events:
@@ -459,7 +424,7 @@ class StagedScenario:
         drawn = self.drawn
         if drawn.supersedes:
             self.open_outdated_release()
-        is_plain = drawn.program == CHANGEAGENT and not (drawn.fault or drawn.pause or drawn.sick)
+        is_plain = not (drawn.fault or drawn.pause or drawn.sick)
         if is_plain and is_affected(self.fleet.machines[0]) and self.waiting_machines() and self.chance(0.25):
             code: Optional[int] = self.release_with_churn()
         else:
@@ -501,13 +466,13 @@ class StagedScenario:
         """Invariants 6 and 10."""
         drawn = self.drawn
         check(code in (None, 0, 1, 3, 4, 10), "an undocumented exit code")
-        if self.events or code is None or drawn.may_lack_body or drawn.may_be_cut_short:
+        if self.events or code is None or drawn.may_lack_body:
             return
         if drawn.is_skipped and drawn.fault:  # it may be on a machine that is skipped
             return
         expected = [1 if drawn.fault else 0] + [3] * self.may_lack_evidence()
         check(code in expected, "a wrong exit code, although nothing has interfered")
-        if code == 1 and not self.earlier and not drawn.sick:
+        if code == 1 and not drawn.sick:
             for machine in filter(lambda each: self.candidate in each.noted("reload"), self.affected()):
                 last = [event for who, *event in self.fleet.events() if who == machine.name][-1]
                 check(last == ["healthy", self.previous], "it has exited when %s was at %s" % (machine.name, last))
@@ -516,7 +481,7 @@ class StagedScenario:
         """Invariant 1."""
         is_published = self.candidate in self.published
         check(not is_published or self.candidate in self.promoted, "the prefix has had it without a promotion")
-        check(is_published or code != 0 or self.drawn.may_be_cut_short, "exit code 0, but the prefix has not had it")
+        check(is_published or code != 0, "exit code 0, but the prefix has not had it")
         check(not is_published or self.drawn.fault not in FAULTS, "the prefix has had a version that works nowhere")
         check(self.candidate + "-outdated" not in self.published, "the prefix has had the outdated version")
         if not self.was_restored() and "second release" not in self.events:
@@ -574,16 +539,14 @@ class StagedScenario:
     # ---- the seed ----
 
     def draw_machine(self, machine: Machine, unaffected_share: float) -> None:
-        machine.after_reload = NOTE_TRIAL
-        if self.earlier and self.chance(0.5):
-            machine.program = self.earlier
-        elif self.chance(unaffected_share):
+        machine.program, machine.after_reload = self.draw_program(), NOTE_TRIAL
+        if self.chance(unaffected_share):
             machine.flags = ["--render", RENDER_V0]
         elif self.chance(0.2):
             machine.flags = ["--render", RENDER_ALL]
         if self.chance(0.4):
             machine.flags += ["--expire", "1h"]
-        self.notes.append("%s:%s%s%s" % (machine.name, " level 7" * (machine.program != CHANGEAGENT),
+        self.notes.append("%s:%s%s%s" % (machine.name, name_release(machine.program),
                                          " unaffected" * (not is_affected(machine)),
                                          "".join(" " + flag for flag in machine.flags if flag.startswith("--"))))
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from kit import harness
 from kit.machine import isolate
-from kit.releases import LEVEL7, older_programs
+from kit.releases import older_programs
 from seeds import Result, Suite
 from server import Server
 from staged import StagedScenario, mixes_releases
@@ -30,7 +30,7 @@ class Releases(Suite):
             sys.exit(int(len(seeds) >= SEEDS_FOR_SHARES))  # a long run fails if it cannot run
         try:
             if any(map(mixes_releases, seeds)):
-                older_programs(LEVEL7)
+                older_programs()
         except harness.Skipped as reason:
             self.skip("staged releases", [seed for seed in seeds if mixes_releases(seed)], str(reason))
             seeds = [seed for seed in seeds if not mixes_releases(seed)]
