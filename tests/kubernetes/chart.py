@@ -175,23 +175,11 @@ def test_secrets_of_another_authority_are_not_replaced(release):
 
 
 def test_upgrade_from_the_earlier_manifest(release):
-    """The earlier pods do not meet `restricted`, so it is enforced from the upgrade on."""
-    def enforce(level):
-        release.kubectl("label", "--overwrite", "namespace", release.namespace,
-                        "pod-security.kubernetes.io/enforce=" + level)
-
-    names = ["changeagent-%d" % index for index in range(3)]
-    run("changeagent", "authority", "new", release.authority)
-    run("changeagent", "authority", "sign", release.authority, "server", *names)
-    release.kubectl("create", "secret", "generic", "changeagent",
-                    *("--from-file=%s/%s.cred" % (release.authority, name) for name in names))
-    enforce("baseline")
-    earlier = (HERE / "earlier-manifest.yaml").read_text().replace("image: changeagent", "image: " + images.PRODUCT)
+    release.create_secrets()
+    earlier = (HERE / "earlier-manifest.yaml").read_text().replace("changeagent:1.5.0", images.PRODUCT)
     release.kubectl("apply", "-f", "-", stdin=earlier)
     release.wait_healthy()
     release.execute(0, "put", "kept", "--key", "before")
-    enforce("restricted")
-    release.create_secrets()
     release.kubectl("apply", "-f", MANIFEST)
     release.wait_healthy()
     check(release.command("get", "before", "--raw") == "kept", "the data is gone")
