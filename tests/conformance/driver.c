@@ -342,6 +342,25 @@ static enum ca_code take(struct driver *driver, const json_t *in, json_t *out)
     return code == CA_AGAIN || code == CA_RESET ? CA_OK : code;
 }
 
+/* ---- watching -------------------------------------------------------------------------------- */
+
+/* The changes before the first synced event. */
+static enum ca_code watch(struct driver *driver, const json_t *in, json_t *out)
+{
+    const struct ca_watch_options options = {.prefix = text(in, "prefix")};
+    struct ca_watch *watcher = NULL;
+    const struct ca_watch_event *event;
+    json_t *rows = rows_of(out);
+    enum ca_code code = ca_watch_open(driver->ca, &options, &watcher);
+    while (code == CA_OK && (code = ca_watch_next(watcher, 60000, &event)) == CA_OK &&
+           event->kind != CA_WATCH_SYNCED) {
+        if (event->kind == CA_WATCH_CHANGE)
+            add_row(rows, event->row);
+    }
+    ca_watch_close(watcher);
+    return code;
+}
+
 /* ---- commands -------------------------------------------------------------------------------- */
 
 static const struct {
@@ -357,6 +376,7 @@ static const struct {
     {"ack", ack},          {"skip", skip},
     {"digest", digest},    {"put_at_once", put_at_once},
     {"delays", delays},    {"drain", drain},
+    {"watch", watch},
 };
 
 static void explain(const struct driver *driver, enum ca_code code, json_t *out)

@@ -71,6 +71,14 @@ const commands = {
     follower = client.follow({ ...query, ...(manualAck && { manualAck }), ...(allTags && { allTags }), ...(noTags && { noTags }),
       ...(holdS && { hold: holdS * 1000 }) });
   },
+  async watch({ prefix }) {
+    const rows = [];
+    for await (const event of client.watch(prefix)) {
+      if (event.type === "synced") break;
+      if (event.type !== "reset") rows.push(show(event.change));
+    }
+    return { rows };
+  },
   ack: ({ through }) => (through ? follower.ack(tokens[through - 1]) : follower.ack()),
   unfollow: () => follower.close(),
   async skip({ count }) {

@@ -117,6 +117,20 @@ class Driver:
         self.sum = hashlib.sha256()
         self.follower = self.client.follow(**query) if self.wait is returned else self.wait(open_follower())
 
+    def watch(self, prefix):
+        async def open_watcher():
+            return self.client.watch(prefix)
+        watcher, rows = self.client.watch(prefix) if self.wait is returned else self.wait(open_watcher()), []
+        try:
+            while True:
+                event = next(watcher) if self.wait is returned else self.wait(anext(watcher))
+                if isinstance(event, changeagent.Synced):
+                    return {"rows": rows}
+                if not isinstance(event, changeagent.Reset):
+                    rows.append(show(event))
+        finally:
+            self.wait(watcher.close())
+
     def ack(self, through=0):
         self.follower.ack(*self.tokens[through - 1:through] if through else ())
 

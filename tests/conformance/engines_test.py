@@ -245,7 +245,7 @@ class Play:
             self.now = min([due_ms, end_ms] + [first[0] for first in self.arriving[:1]])
             while self.arriving and self.arriving[0][0] <= self.now:
                 _, slot, number = heapq.heappop(self.arriving)
-                self.receive({"verb": "hello_is", "req": number, "born": 1, **self.hello}, slot)
+                self.receive({"verb": "hello_is", "req": number, "version": "1.5.0", "born": 1, **self.hello}, slot)
         self.step()
 
     def start(self, verb: str) -> None:
@@ -457,7 +457,7 @@ def test_a_page_waits_for_its_turn(driver: Driver) -> None:
     assert len(play.sent) == 2
 
 
-def test_the_page_of_an_older_node_outlives_the_timeout(driver: Driver) -> None:
+def test_a_page_through_a_proxy_outlives_the_timeout(driver: Driver) -> None:
     play = Play(driver, nodes=1)
     play.answers_hellos = False  # their replies are behind the page
     play.start("watch_keys")
@@ -466,7 +466,7 @@ def test_the_page_of_an_older_node_outlives_the_timeout(driver: Driver) -> None:
     assert (play.ends, len(play.sent)) == ([0], 1) and len(play.hellos) < 25
 
 
-def test_slow_pages_of_older_nodes_are_repeated_only_at_first(driver: Driver) -> None:
+def test_slow_pages_through_a_proxy_are_repeated_only_at_first(driver: Driver) -> None:
     play = Play(driver)
     for _ in range(5):
         first = len(play.sent)
@@ -654,7 +654,7 @@ class Consumer(Play):
         driver("open_place", own_hold_s)
         self.report()
         assert self.sent[0]["consistency"] == "linearizable", "a node that lags has an older position"
-        self.reply("consumers_are", feature_level=15, last_id=7, born=1,
+        self.reply("consumers_are", last_id=7, born=1,
                    consumers=[{"name": "c" if exists else "d", "position": 5, "follows": b"filter", **row}])
 
     def report(self, after_ms: int = 0, call: Any = None) -> Any:

@@ -1,4 +1,4 @@
-"""The clusters of the conformance suite: today's nodes with an authority, and such with one of the first release."""
+"""The clusters of the conformance suite: today's nodes with an authority, and such with one of release 1.5.0."""
 import os
 import re
 import subprocess
@@ -77,7 +77,7 @@ def open_proxies(cluster):
 
 
 def open_older(sandbox):
-    """Three nodes, of which the first one is of the first release; None: its commit is not in this clone. See
+    """Three nodes, of which the first one is of release 1.5.0; None: its commit is not in this clone. See
     tests/cluster/build-older."""
     if not os.path.exists(os.path.join(OLDER, "done")):
         return None

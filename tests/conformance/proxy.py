@@ -10,8 +10,9 @@ A fault is a map with what it meets and what it does:
   prefix  only requests for this prefix of keys
   topic   only topics of the stream that begin with this
   do      drop; delay (ms); duplicate (after ms); garble (no msgpack any more); shorten (the encoded rows, at a random
-          byte); set (fields, and ms); refuse (fields of `failed`, without asking the node); cut (the connections of
-          that node end); kill (the node); hold (until the first request of the next write has reached any proxy)
+          byte); set (fields, and ms); remove (field); refuse (fields of `failed`, without asking the node); cut (the
+          connections of that node end); kill (the node); hold (until the first request of the next write has reached
+          any proxy)
 
 Requests, replies and the stream pass as whole messages. To cut a connection inside of one, Relay passes bytes."""
 import heapq
@@ -75,6 +76,10 @@ class Faults:
     def sent(self, verb):
         with self._lock:
             return [(node, fields) for verb_sent, node, fields in self.requests if verb_sent == verb]
+
+    def verbs_sent_to(self, node):
+        with self._lock:
+            return {verb for verb, number, _ in self.requests if number == node}
 
     def count_writes(self):
         return len({put["txid"] for _, put in self.sent("put")})
@@ -215,7 +220,9 @@ class Proxy:
         what = rule["do"]
         if what == "set":
             frames = frames[:-1] + [msgpack.packb({**fields, **rule["fields"]})]
-        if what in ("delay", "set", "duplicate"):
+        elif what == "remove":
+            frames = frames[:-1] + [msgpack.packb({name: fields[name] for name in fields if name != rule["field"]})]
+        if what in ("delay", "set", "remove", "duplicate"):
             self._deliver_late(where, frames, rule.get("ms", 0))
         if what == "duplicate":
             self._deliver(where, frames)
