@@ -844,19 +844,16 @@ def test_nothing_of_another_history_is_delivered_however_it_arrives(driver: Driv
         assert play.got == ["E_HISTORY"], way
 
 
-def test_an_event_without_a_history_counts_only_on_a_connection_that_has_shown_ours(driver: Driver) -> None:
+def test_a_follower_reads_a_page_when_its_stream_has_connected_again(driver: Driver) -> None:
     play = Reader(driver)
     play.page(5)
-    play.publish("progress", head=5, prev=5, history="")
-    play.event(6, 5, history="")
-    assert play.got == []
     play.publish("progress", head=5, prev=5)
-    play.event(6, 5, history="")
+    play.event(6, 5)
     driver("publish", b"welcome".hex())
-    play.event(7, 6, history="")
+    play.event(7, 6)
     assert play.got == [6] and play.sent[-1]["cursor"] == cursor(6)
     play.page(6)
-    assert play.got == [6]
+    assert play.got == [6, 7]
 
 
 def test_the_old_site_ends_a_follower_only_if_it_keeps_answering(driver: Driver) -> None:
