@@ -49,7 +49,7 @@ $(OUT)/library/changeagent.o: $(call objects,client/c) $(OUT)/library/needed.a
 build/library/libchangeagent.so.1: $(OUT)/library/changeagent.o client/changeagent.map
 	@mkdir -p $(@D)
 	$(CC) -shared -pthread -Wl,-soname,$(@F) -Wl,--version-script=client/changeagent.map -Wl,-z,defs \
-		-Wl,-z,nodelete $(CFLAGS) $(LDFLAGS) $< $(LIBRARY_LIBS) -o $@
+		-Wl,-z,nodelete $(BIND_NOW) $(CFLAGS) $(LDFLAGS) $< $(LIBRARY_LIBS) -o $@
 build/library/libchangeagent.a: $(OUT)/library/changeagent.o
 	@mkdir -p $(@D)
 	$(OBJCOPY) --strip-debug --wildcard --keep-global-symbol='ca_*' $< $(OUT)/library/public.o

@@ -16,5 +16,5 @@ $(OUT)/left-out.flags: $(STATIC_ARCHIVES)
 
 $(OUT)/changeagent: $(OUT)/cmd/changeagent.o $(OUT)/cmd/static_build.o \
 		$(foreach f,$(FOLDERS_changeagent),$(call objects,$(f))) $(STATIC_ARCHIVES) | $(OUT)/left-out.flags
-	$(LINK) -static-pie -s -Wl,--gc-sections,-z,relro,-z,now,@$(OUT)/left-out.flags $^ -lstdc++ -lm -o $@
+	$(LINK) -static-pie -s -Wl,--gc-sections,@$(OUT)/left-out.flags $^ -lstdc++ -lm -o $@
 endif
