@@ -37,12 +37,8 @@ def test_go_package_passes_vet_and_its_tests_with_the_race_detector(sandbox):
     go = current_go(environment)
     unformatted = execute(go + "fmt", "-l", ".", cwd=GO_MODULE, code=0).stdout
     check(not unformatted, "run gofmt on " + unformatted)
-<<<<<<< HEAD
-    execute("go", "vet", ".", cwd=GO_MODULE, env=environment, code=0)
-=======
     # The compiler spends less time on collecting garbage. The tests run with the usual setting.
     execute(go, "vet", *BUILD_FLAGS, ".", cwd=GO_MODULE, env=dict(environment, GOGC="400"), code=0, timeout=240)
->>>>>>> 40a99c6a (tools: use clang 22, a current Go and actionlint)
     node = one_node(sandbox)
     header, line = new_token("limited", "--read", "mine", "--write", "mine")
     environment.update(GATEWAY=Gateway(sandbox, [node]).url, TOKEN=header["Authorization"].split()[1],
