@@ -22,8 +22,8 @@ struct zstd_tuning {
 static const struct zstd_tuning first_tuning = {.level = ZSTD_LEVEL};
 static const struct zstd_tuning popular_tuning = {.level = 7, .match_min = 6, .window_log = 17};
 
-static const char *const encoding_names[] = {
-    [PAGE_ENCODING_ZSTD] = "zstd", [PAGE_ENCODING_DEFLATE] = "deflate"};
+static const char *const encoding_names[] = {[PAGE_ENCODING_ZSTD] = "zstd",
+                                             [PAGE_ENCODING_DEFLATE] = "deflate"};
 
 /* compress_zstd and compress_deflate return the size of the output, or 0 if it does not fit. */
 static size_t compress_zstd(struct page_encoder *encoder, struct zstd_tuning tuning,

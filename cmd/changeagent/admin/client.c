@@ -35,7 +35,7 @@ static int set(struct ca *ca, const struct args *args)
     uint8_t bytes[KEY_SIZE];
     struct ca_client client = {.changes_s = args->has_changes_s ? args->changes_s : CA_UNCHANGED,
                                .bytes_s = args->has_bytes_s ? args->bytes_s : CA_UNCHANGED,
-                               .is_operator = args->has_operator ? args->operator: CA_UNCHANGED };
+                               .is_operator = args->has_operator ? args->operator : CA_UNCHANGED};
     if (*key == '\0' && !args->has_changes_s && !args->has_bytes_s && !args->has_operator)
         return args_usage(args, "there is nothing to set; give --public-key, --operator, "
                                 "--changes-per-second or --bytes-per-second");

@@ -22,8 +22,7 @@
 enum { OUTSTANDING = 64, OUTSTANDING_MAX = 16384, READ_STEP = 1 << 16, DATA_MAX = 4 << 20 };
 
 /* What all changes of the command share, and the texts they point to. */
-struct template
-{
+struct template {
     struct put_terms terms;
     struct put_headers headers;
     struct ca_change change;

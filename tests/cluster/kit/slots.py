@@ -20,7 +20,7 @@ class Slots(NamedTuple):
         fcntl.lockf(file, fcntl.LOCK_EX if group == "alone" else fcntl.LOCK_SH, 1, PRESENT)
         if group in ("idle", "alone"):
             return
-        count = {"timed": self.jobs, "heavy": self.jobs + 1, None: 2 * self.jobs}[group]
+        count = {"timed": self.jobs, "heavy": 2 * self.jobs, None: 3 * self.jobs}[group]
         fcntl.lockf(file, fcntl.LOCK_SH, 0, count + 1)  # no other test may use a slot beyond those of this group
         while True:
             for slot in range(1, count + 1):

@@ -103,6 +103,17 @@ static void jump(struct scheduler *scheduler)
     }
 }
 
+/* Lets the other threads run. A yield is enough for short work, but beside longer work it returns
+ * at once, and the search would take half of the processor. */
+static void give_way(unsigned misses)
+{
+    enum { YIELDS = 3, PAUSE_US = 50, PAUSE_MAX_US = 2000 };
+    if (misses < YIELDS)
+        sched_yield();
+    else
+        usleep(misses < PAUSE_MAX_US / PAUSE_US ? misses * PAUSE_US : PAUSE_MAX_US);
+}
+
 static bool stay_on_processor(void)
 {
     cpu_set_t one;
@@ -125,10 +136,13 @@ int main(int argc, char **argv)
         execvp(argv[2], argv + 2);
     if (child <= 0)
         return EXIT_BROKEN;
+    unsigned misses = 0;
     for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) != child;) {
-        sched_yield();
-        if (ended <= 0 && are_all_asleep(&scheduler))
+        give_way(misses++);
+        if (ended <= 0 && are_all_asleep(&scheduler)) {
             jump(&scheduler);
+            misses = 0;
+        }
     }
     kill(-1, SIGKILL);
     while (wait(NULL) > 0) /* so that their time is counted */
