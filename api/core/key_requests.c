@@ -23,7 +23,8 @@ static struct refusal check_watchable(const struct node_state *state)
     bool has_state = state->storage_up && state->founded && node_state_knows_history(state);
     if (state->removed)
         return REFUSED(ERR_NO_LEADER, REQUEST_REMOVED);
-    return has_state && state->leader == 0 ? ALLOWED : request_readable_stale(state, true);
+    bool is_alone = has_state && state->leader == 0 && node_state_has_level(state);
+    return is_alone ? ALLOWED : request_readable_stale(state, true);
 }
 
 static struct refusal read_position(const struct message_watch_keys *watch, struct read_query *out)
