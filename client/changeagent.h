@@ -391,8 +391,8 @@ enum ca_code ca_count_keys(struct ca *ca, const struct ca_query *query,
 /* Like ca_list, but returns only the changes that are still the value of their key, even if they
  * were trimmed. The query needs `tags`, unless a tenant's certificate supplies them, and takes no
  * times, no waiting and no backward paging. A key that is written while you read the pages can
- * appear again. Pages stay empty while the node builds its index, and the call then pauses briefly.
- */
+ * appear again. Pages stay empty while the node builds its index, and the call then pauses
+ * briefly. */
 enum ca_code ca_list_current(struct ca *ca, const struct ca_query *query, struct ca_page **page);
 
 struct ca_page_info {

@@ -10,7 +10,7 @@
 
 enum { AUDIT_VERSION_SIZE = 64 };
 
-/* The content of the file `health`. Older versions of `sync` read and write only the first
+/* The content of the file `health`. A file that an earlier version has written has only the first
  * field. */
 struct stored_health {
     struct health health;

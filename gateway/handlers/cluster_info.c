@@ -1,6 +1,7 @@
 #include "gateway/handlers/cluster_info.h"
 
 #include "client/operate.h"
+#include "client/private.h"
 #include "common/json_out.h"
 #include "gateway/cluster/read_job.h"
 
@@ -16,11 +17,12 @@ enum http_next health_start(struct http_request *request)
     return HTTP_REPLY;
 }
 
-/* Returns false for a node that was removed or has not joined a cluster yet. Such a node answers
- * status requests, but serves no data. */
+/* Returns false for a node that was removed, has not joined a cluster yet, or waits for an upgrade.
+ * Such a node answers status requests, but serves no data. */
 static bool serves_data(const struct watched_node *node)
 {
-    return node->state.cluster[0] != '\0' && strcmp(node->state.role, "removed") != 0;
+    return node->state.cluster[0] != '\0' && strcmp(node->state.role, "removed") != 0 &&
+           !status_awaits_upgrade(&node->state);
 }
 
 static enum http_next ready_step(struct http_request *request)
@@ -39,9 +41,10 @@ static enum http_next ready_step(struct http_request *request)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
                          "no node replies; check the nodes, and the gateway's option `endpoints`");
     else if (serving == 0)
-        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
-                         "the nodes that reply were removed from the cluster, or have not joined "
-                         "it yet; check them, and the gateway's option `endpoints`");
+        http_reply_error(
+            &request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
+            "the nodes that reply were removed from the cluster, have not joined "
+            "it yet, or wait for an upgrade; check them, and the gateway's option `endpoints`");
     else if (request->params.number[PARAM_WRITE] != 0 && leaders == 0)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NO_LEADER,
                          "no node knows a leader, so nothing can be written");

@@ -21,12 +21,11 @@ void apply_add_outcome(struct apply *apply, const struct entry *entry)
 
 void apply_prefetch(struct apply *apply, struct span record)
 {
-    struct apply_prefetched *prefetched =
-        &apply->prefetched[entry_index_of(record) % COUNT_OF(apply->prefetched)];
-    memcpy(prefetched->txid, entry_txid_of(record), TXID_SIZE);
-    prefetched->fingerprint = outcomes_fingerprint(&apply->outcomes, prefetched->txid);
-    prefetched->set = true;
-    outcomes_prefetch(&apply->outcomes, prefetched->fingerprint);
+    struct apply_prefetched prefetched = {.set = true};
+    memcpy(prefetched.txid, entry_txid_of(record), TXID_SIZE);
+    prefetched.fingerprint = outcomes_fingerprint(&apply->outcomes, prefetched.txid);
+    outcomes_prefetch(&apply->outcomes, prefetched.fingerprint);
+    apply->prefetched[entry_index_of(record) % COUNT_OF(apply->prefetched)] = prefetched;
 }
 
 static bool is_in_scope(const struct outcome *outcome, uint64_t scope)

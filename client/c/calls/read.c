@@ -288,7 +288,19 @@ enum ca_code ca_status(struct ca *ca, int slot, struct ca_status *status)
         return client_no_memory(ca);
     request->pinned = slot >= 0;
     request->preferred = slot >= 0 ? (uint32_t)slot : CLIENT_ANY;
-    return client_call(ca, request, copy_status, status);
+    enum ca_code code = client_call(ca, request, copy_status, status);
+    if (code == CA_OK && slot >= 0 && ca->nodes[slot].is_too_old) {
+        status->ready = false;
+        span_to_string(
+            status->waits_for, sizeof status->waits_for,
+            SPAN_TEXT("the upgrade of its programs, which are of a version before 1.4.0"));
+    }
+    return code;
+}
+
+bool status_awaits_upgrade(const struct ca_status *status)
+{
+    return string_starts_with(status->waits_for, "the upgrade");
 }
 
 void ca_status_close(struct ca_status *status)

@@ -2,7 +2,8 @@
  *
  * Such a node ignores the fields that it does not know, so it could reply to a filtered read with
  * all changes. It never becomes ready, and gets only hellos and the requests that are pinned to it,
- * such as `status`. The hellos repeat, so the handle uses the node once it is upgraded. */
+ * such as `status`, whose result says that the node waits for its upgrade. The hellos repeat, so
+ * the handle uses the node once it is upgraded. */
 #ifndef CLIENT_C_NODES_OLD_NODES_H
 #define CLIENT_C_NODES_OLD_NODES_H
 

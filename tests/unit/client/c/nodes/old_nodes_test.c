@@ -1,6 +1,7 @@
 /* old_nodes_test.c - a handle does not use a node before 1.4.0, and says so. */
 #include "client/c/nodes/old_nodes.h"
 
+#include "client/private.h"
 #include "tests/kit/client_kit.h"
 
 enum { TIMEOUT_MS = 60000 };
@@ -28,10 +29,15 @@ TEST(calls_fail_before_their_timeout_until_one_of_the_nodes_is_upgraded)
     stage_close(stage);
 }
 
-TEST(an_old_node_still_tells_its_status)
+TEST(the_status_of_an_old_node_says_that_it_waits_for_its_upgrade)
 {
     struct stage *stage = open_with_old(2, TIMEOUT_MS);
-    warm_up(stage, 2);
+    struct ca_status status;
+    for (int i = 0; i < 4; i++) {
+        CHECK(ca_status(stage->ca, i % 2, &status) == CA_OK);
+        CHECK(!status.ready && status_awaits_upgrade(&status));
+        ca_status_close(&status);
+    }
     stage_close(stage);
 }
 
