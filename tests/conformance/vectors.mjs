@@ -67,7 +67,7 @@ for (const [permissions, terms, tags] of [[tenant, {}, ["shop/*"]], [tenant, { t
 // Batches keep order and limits, and go only to nodes that know them.
 const small = encode({ verb: "head" }), large = encode({ verb: "put", body: Buffer.alloc(100 << 10) });
 const sends = [...Array(257).fill([0, small]), [1, small], [1, small], ...Array(3).fill([0, large]), [0, small]];
-const batches = inBatches(sends, [{ knowsBatch: true }, { knowsBatch: false }])
+const batches = inBatches(sends, [{ state: "answers" }, { state: "unknown" }])
   .map(([slot, body]) => (decodeMap(body).requests ?? [body]).map((one) => [slot, one]));
 assert.deepEqual(batches.map((batch) => batch.length), [256, 1, 1, 1, 2, 2]);
 assert.deepEqual(batches.flat(), sends);
