@@ -111,7 +111,8 @@ class FakeNode:
                 request = msgpack.unpackb(body)
                 reply = {"verb": request["verb"] + "_is", "req": request.get("req", 0), "born": 1}
                 if request["verb"] == "hello":
-                    reply.update(protocol=1, cluster=self.cluster, history="0" * 16, endpoints=list(self.members))
+                    reply.update(protocol=1, version="2.0.0", cluster=self.cluster, history="0" * 16,
+                                 endpoints=list(self.members))
                     self.greeted.add(route[0])
                 else:
                     reply.update(at_end=True)
