@@ -210,6 +210,7 @@ static void stray(uint32_t from, uint32_t to, uint64_t term, uint64_t match, uin
     message.peer.to_incarnation = world.nodes[to].disk.incarnation;
     message.peer.term = term;
     message.appended.ok = true;
+    message.appended.feature_level = SETTINGS_FEATURE_LEVEL;
     message.appended.round = round;
     message.appended.wall_ns = world.wall_ns + world.now * 1000000;
     message.appended.match_index = match;
