@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { library, main, settings, sleep, trim } from "../kit/node_library.mjs";
 
-const { Client, Conflict, Refused, Truncated, UsageError } = library;
+const { Client, Conflict, Truncated, UsageError } = library;
 const client = new Client(settings.api);
 const show = (change) => `${change.key}=${change.delete ? "(deleted)" : change.text()}`;
 const many = (prefix, count, data) => Array.from({ length: count }, (_, n) => ({ key: prefix + (1000 + n), data }));
