@@ -19,7 +19,7 @@ static void open_three(struct world *world, uint64_t seed, uint64_t pace, bool h
                             .key_percent = has_keys ? 100 : 0,
                             .key_ballast = CONDITIONS_PREFIX_KEYS_MAX - 2,
                             .older_level = SETTINGS_LEVEL_LARGE_PREFIXES - 1,
-                            .older_nodes = has_keys,
+                            .older_nodes = has_keys ? 7 : 0, /* a majority would raise the level */
                             .upgrade_ms = 100000,
                             .tail_bytes = 1 << 20,
                             .tail_loaded = 100,
