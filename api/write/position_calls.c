@@ -26,19 +26,6 @@ static uint32_t count_tenants(struct api *api)
     return count;
 }
 
-/* No client waits for the call. As a pending write, it is proposed again after an election. */
-static void propose_call(struct api *api, const struct entry *call)
-{
-    struct pending_write *write;
-    if (pending_writes_add(&api->pending_aborts, call, &(struct write_waiter){0}, api_now_ms(api),
-                           &write) != ERR_NONE ||
-        write == NULL)
-        return;
-    write->waiter_count = 0;
-    if (writes_may_propose(api))
-        writes_propose(api, write);
-}
-
 void position_calls_tick(struct api *api)
 {
     struct deferral *deferral = &api->deferral;
@@ -54,5 +41,5 @@ void position_calls_tick(struct api *api)
         return;
     random_fill(call.txid, TXID_SIZE);
     if (deferral_call(deferral, api_now_ms(api), &call))
-        propose_call(api, &call);
+        writes_propose_own(api, &api->pending_aborts, &call);
 }

@@ -28,6 +28,7 @@ void read_barrier_retry(struct api *api) {}
 void reads_check_keys(struct api *api) {}
 void tenant_stream_check(void *owner) {}
 void reads_on_effect(struct api *api, const struct effect *effect) {}
+void seats_on_feed(struct api *api, struct span in_use, struct span news, bool has_gap) {}
 uint64_t status_contact_ms(const struct api *api) { return 0; }
 void status_on_consensus_lost(struct api *api) {}
 void subscriptions_request_tag_heads(struct api *api) {}

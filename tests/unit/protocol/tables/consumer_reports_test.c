@@ -39,7 +39,7 @@ static enum err apply(const struct consumer_report *report)
     SCOPED(bytes) updates = {0};
     struct consumer_update update;
     consumer_reports_encode(report, &body);
-    const struct consumer_origin origin = {alike_max, writer, &revocations};
+    const struct consumer_origin origin = {alike_max, writer, &revocations, NULL};
     enum err err = consumer_reports_apply(&set, bytes_span(&body), &at_log, &origin, &updates);
     CHECK(at_log.feature_level >= SETTINGS_LEVEL_FLEETS ||
           ((updates.size > 0) == (err == ERR_NONE) && updates.size < 1500));
