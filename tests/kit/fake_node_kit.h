@@ -41,6 +41,8 @@ static inline bool reply_to(struct fake *fake, const struct message *request, st
         fill_failed(refuse, reply);
         return true;
     }
+    if (reply_claim(fake, request, reply))
+        return true;
     struct bytes *kept = atomic_load(&fake->kept_request);
     if (kept != NULL && request->type != MESSAGE_HELLO) {
         message_encode_map(request, kept);

@@ -6,6 +6,7 @@
 #include "cmd/changeagent/first_process.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
+#include "client/seat.h"
 #include "common/clock.h"
 #include "common/err.h"
 
@@ -19,7 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PAUSE_MS = 1000, PAUSE_MAX_MS = 60000, POLL_MS = 200 };
+enum { PAUSE_MS = 1000, PAUSE_MAX_MS = 60000, POLL_MS = 200, SEAT_POLL_MS = 10 };
 
 /* ---- the process ----------------------------------------------------------------------------- */
 
@@ -108,28 +109,42 @@ static bool run_once(struct change_command *command, struct ca *ca, const struct
     return status == 0;
 }
 
-/* Sleeps for `pause_ms` while polling the client. Returns false if a stop signal has arrived. */
-static bool pause_for(struct ca *ca, uint64_t pause_ms)
+/* Sleeps for `pause_ms` while polling the client, or until the follower is deposed. Returns false
+ * if a stop signal has arrived. */
+static bool pause_for(const struct change_command *command, struct ca *ca, uint64_t pause_ms)
 {
     uint64_t end_ms = clock_now_ms() + pause_ms;
-    for (uint64_t now_ms; !stop_signal_received() && (now_ms = clock_now_ms()) < end_ms;) {
+    for (uint64_t now_ms; !stop_signal_received() && (now_ms = clock_now_ms()) < end_ms &&
+                          seat_of_follower(command->follow) != SEAT_DEPOSED;) {
         stop_signal_wait(-1, (int)min_u64(end_ms - now_ms, POLL_MS));
         ca_poll(ca, 0);
     }
     return !stop_signal_received();
 }
 
+/* Waits while it is not known whether this process still has its name. */
+static enum seat_state wait_for_seat(const struct change_command *command, struct ca *ca)
+{
+    ca_poll(ca, 0);
+    while (seat_of_follower(command->follow) == SEAT_ASKING && pause_for(command, ca, SEAT_POLL_MS))
+        ;
+    return seat_of_follower(command->follow);
+}
+
 /* Waits for any command that is still running from an earlier run of this consumer. If such a
  * command finished after ours, it would overwrite the effect of newer changes. Returns false if a
  * signal has arrived. */
-static bool wait_for_orphans(const char *consumer, struct ca *ca)
+static bool wait_for_orphans(const struct change_command *command, struct ca *ca)
 {
-    for (pid_t pid, announced = 0; (pid = orphan_find(consumer)) != 0; announced = pid) {
+    const char *consumer = command->consumer;
+    for (pid_t pid, announced = 0;
+         seat_of_follower(command->follow) != SEAT_DEPOSED && (pid = orphan_find(consumer)) != 0;
+         announced = pid) {
         if (pid != announced)
             print_stderr("follow: waiting for process %d, the command that an earlier run of "
                          "consumer %s started, to exit",
                          (int)pid, consumer);
-        if (!pause_for(ca, POLL_MS))
+        if (!pause_for(command, ca, POLL_MS))
             return false;
     }
     return true;
@@ -141,18 +156,21 @@ enum change_command_result change_command_run(struct change_command *command, st
 {
     SCOPED(change_variables) variables = {0};
     uint64_t pause_ms = PAUSE_MS;
-    if (!command->has_run && command->consumer != NULL && !wait_for_orphans(command->consumer, ca))
+    bool may_wait = !command->has_run && command->consumer != NULL;
+    if (may_wait && !wait_for_orphans(command, ca))
         return CHANGE_COMMAND_STOPPED;
     command->has_run = true;
     change_variables_open(&variables, row, cursor);
     for (uint64_t attempts = 1;; attempts++) {
+        if ((may_wait || attempts > 1) && wait_for_seat(command, ca) != SEAT_ACTIVE)
+            return stop_signal_received() ? CHANGE_COMMAND_STOPPED : CHANGE_COMMAND_DROPPED;
         if (run_once(command, ca, row, variables.at, input))
             return CHANGE_COMMAND_DONE;
         /* Do not report a failure after a stop signal: systemd sends SIGTERM to the command too, so
          * its exit status says nothing about the change. */
         if (attempts == command->attempts_max && !stop_signal_received())
             return CHANGE_COMMAND_FAILED;
-        if (!pause_for(ca, pause_ms))
+        if (!pause_for(command, ca, pause_ms))
             return CHANGE_COMMAND_STOPPED;
         pause_ms = 2 * pause_ms < PAUSE_MAX_MS ? 2 * pause_ms : PAUSE_MAX_MS;
     }

@@ -11,18 +11,20 @@
 
 struct change_command {
     const char *const *words; /* the NULL-terminated argv; borrowed */
-    const char *consumer;     /* the consumer name, or NULL; borrowed */
-    uint64_t attempts_max;    /* the maximum number of attempts per change; 0 means no limit */
+    const struct ca_follow *follow;
+    const char *consumer;  /* the consumer name, or NULL; borrowed */
+    uint64_t attempts_max; /* the maximum number of attempts per change; 0 means no limit */
     /* True if this process started with SIGINT ignored, as a script's background job does. The
      * command then ignores SIGINT too. */
     bool ignores_sigint;
-    bool has_run;
+    bool has_run; /* since this process became the active one */
 };
 
 enum change_command_result {
     CHANGE_COMMAND_DONE,
     CHANGE_COMMAND_FAILED,  /* all `attempts_max` attempts failed */
     CHANGE_COMMAND_STOPPED, /* a stop signal arrived before the command succeeded */
+    CHANGE_COMMAND_DROPPED, /* the follower has lost its name or its position before a retry */
 };
 
 /* Returns true if the command exists and is executable. */
