@@ -4,12 +4,12 @@ import { open } from "node:fs/promises";
 import { createInterface } from "node:readline";
 
 const library = new URL(process.env.CHANGEAGENT_NODE ?? "../../build/node/index.js", import.meta.url);
-const modules = ["attempt", "encodings", "engine", "follow", "manual_ack", "mirror_file", "page_queue", "place", "snapshot",
+const modules = ["attempt", "encodings", "engine", "follow", "manual_ack", "mirror_file", "page_queue", "place", "seat", "snapshot",
   "stale", "watcher"];
-const { Attempt, ENCODINGS, Engine, FollowerCore, ManualAck, MirrorFile, PageQueue, Place, Request, Snapshot, StaleHold, Watcher } =
+const { Attempt, ENCODINGS, Engine, FollowerCore, ManualAck, MirrorFile, PageQueue, Place, Request, Seat, Snapshot, StaleHold, Watcher } =
   Object.assign({}, ...(await Promise.all(modules.map((name) => import(new URL(`${name}.js`, library))))));
 
-let engine, hold, ends, acks, queue, place, follower, messages, read;
+let engine, hold, ends, acks, queue, place, seat, follower, messages, read;
 
 const calls = {
   open(count, timeoutMs) {
@@ -81,8 +81,23 @@ const calls = {
       keys.map((key) => state.get(key)?.toString()), changed.sort()]);
   },
   open_place(holdS) {
-    place = new Place(engine, "c", holdS, { found() {}, wake() {}, failed: (error) => ends.push(error.code) });
+    calls.open_seat();
+    seat.isActive = true;
+    place = new Place(engine, "c", holdS, { found() {}, wake() {}, failed: (error) => ends.push(error.code) }, seat);
     place.follows = Buffer.from("filter");
+  },
+  open_seat() {
+    seat = new Seat(engine, "c");
+  },
+  step_seat(nowMs) {
+    seat.step(nowMs);
+    return [seat.state, seat.mayDeliver, seat.foreignTs < 1n << 64n ? String(seat.foreignTs) : null];
+  },
+  start_over: () => seat.mustStartOver && (seat.startOver(), true),
+  report_position(nowMs) {
+    const request = seat.report({ name: "c" });
+    seat.watch(request, nowMs);
+    engine.start(request, nowMs);
   },
   step_place(nowMs) {
     place.step("history", nowMs);

@@ -25,6 +25,7 @@ from changeagent._manual_ack import ManualAck  # noqa: E402
 from changeagent._mirror_file import Header, MirrorFile  # noqa: E402
 from changeagent._page_queue import PageQueue  # noqa: E402
 from changeagent._place import Owner, Place  # noqa: E402
+from changeagent._seat import Seat, report_of  # noqa: E402
 from changeagent._request import Request  # noqa: E402
 from changeagent._saver import Saver  # noqa: E402
 from changeagent._stale import StaleHold  # noqa: E402
@@ -149,7 +150,25 @@ class PythonDriver:
 
     def open_place(self, hold_s: int) -> None:
         owner = Owner(self.log, lambda error: self.ends.append(error.name), self.log, lambda: "history", self.log)
-        self.consumer = Place(self.engine, "c", hold_s, owner, b"filter")
+        self.open_seat()
+        self.seat.is_active = self.seat.may_deliver = True
+        self.consumer = Place(self.engine, "c", hold_s, owner, b"filter", self.seat)
+
+    def open_seat(self) -> None:
+        self.seat = Seat(self.engine, "c", self.log, self.log)
+
+    def step_seat(self, now_ms: int) -> Any:
+        self.seat.step(now_ms)
+        foreign_ts = str(self.seat.foreign_ts) if self.seat.foreign_ts < 1 << 64 else None
+        return [self.seat.state, self.seat.may_deliver, foreign_ts]
+
+    def start_over(self) -> bool:
+        return self.seat.start_over()
+
+    def report_position(self, now_ms: int) -> None:
+        request = Request("put", report_of({"name": "c", **self.seat.fields()}))
+        self.seat.watch(request, now_ms)
+        self.engine.start(request, now_ms)
 
     def step_place(self, now_ms: int) -> str:
         self.consumer.step(now_ms)
@@ -729,6 +748,100 @@ def test_a_position_is_proven_only_if_no_earlier_process_can_have_passed_the_for
     assert Consumer(driver).report(0, ["cross", 6]) is None
     report = Consumer(driver).report(0, ["cross", 7])
     assert report["position"] == 5 and report["proven"]
+
+
+# ---- the seat of a named consumer ----
+
+class Claimant(Play):
+    """It has sent its first claim."""
+
+    def __init__(self, driver: Driver) -> None:
+        super().__init__(driver, nodes=1)
+        driver("open_seat")
+        self.process = self.claim()["process"]
+
+    def look(self, after_ms: int = 0) -> Any:
+        """Returns the state, whether changes may be delivered, and from which log time on a position resets a copy."""
+        self.wait(after_ms)
+        found = self.driver("step_seat", self.now)
+        self.wait(3)
+        return tuple(found)
+
+    def claim(self) -> Any:
+        assert self.look()[:2] == ("asking", False)
+        body = msgpack.unpackb(self.sent[-1]["body"])
+        assert body["claim"]
+        return body
+
+    def notice(self, process: int) -> None:
+        self.receive({"verb": "claim_again", "req": 1, "process": process}, 0)
+
+
+def test_a_standby_claims_again_only_when_it_is_told_to(driver: Driver) -> None:
+    for wait_ms, foreign_ts in (1500, None), (2100, str(2 ** 62 + 1)), (15100, "0"):
+        play = Claimant(driver)
+        play.reply("failed", error="E_LOCKED", outcome="final", born=2 ** 62)
+        count = len(play.sent)
+        play.notice(play.process + 1)
+        assert play.look() == play.look(1400) == ("standby", False, None) and len(play.sent) == count
+        play.wait(wait_ms - 1400)
+        play.notice(play.process)
+        assert not play.claim()["resumes"]
+        play.reply("put_done")
+        assert play.look() == ("active", True, foreign_ts)
+
+
+def test_a_notice_that_precedes_the_answer_is_not_lost(driver: Driver) -> None:
+    play = Claimant(driver)
+    play.notice(play.process)
+    play.reply("put_done")
+    assert play.claim()["resumes"]
+
+
+def test_a_deposed_process_starts_over_when_its_reports_have_ended(driver: Driver) -> None:
+    play = Claimant(driver)
+    play.reply("put_done")
+    driver("report_position", play.now)
+    assert play.look() == ("active", True, None)
+    report = len(play.sent) - 1
+    play.notice(play.process)
+    assert play.claim()["resumes"]
+    play.reply("failed", error="E_LOCKED", outcome="final")
+    assert play.look()[:2] == ("deposed", False) and not driver("start_over")
+    play.reply("failed", report, error="E_LOCKED", outcome="final")
+    assert driver("start_over") and not play.claim()["resumes"]
+    play.reply("put_done")
+    assert play.look() == ("active", True, "0")
+
+
+def test_an_unconfirmed_position_pauses_delivery_only_while_nothing_arrives(driver: Driver) -> None:
+    play = Claimant(driver)
+    play.reply("put_done")
+    driver("report_position", play.now)
+    play.answers_hellos = False
+    assert play.look(600)[1]
+    play.receive({"verb": "working"}, 0)
+    assert play.look(600)[1] and not play.look(500)[1]
+    play.reply("put_done")
+    assert play.look()[1]
+
+
+def test_after_an_absence_the_node_must_answer_first(driver: Driver) -> None:
+    play = Claimant(driver)
+    play.reply("put_done")
+    assert play.look()[1] and play.look(2500)[1] and not play.look(3100)[1]
+    play.reply("head_is")
+    assert play.look(3100)[1], "a program that is always absent gets changes too"
+
+
+def test_without_seats_a_process_is_always_active(driver: Driver) -> None:
+    for error in "E_BAD_REQUEST", "E_UNSUPPORTED":
+        play = Claimant(driver)
+        play.reply("failed", error=error)
+        driver("report_position", play.now)
+        assert play.look()[1] and "process" not in msgpack.unpackb(play.sent[-1]["body"])
+        play.notice(play.process)
+        assert play.look()[1] and msgpack.unpackb(play.sent[-1]["body"])["resumes"]
 
 
 # ---- followers ----

@@ -28,6 +28,11 @@ export class Batcher<T extends { type: unknown; token?: Token }> {
     return first && { cursor: first.cursor, token: { ...first.event.token!, id: first.event.token!.id - 1 } };
   }
 
+  /** Whether the application has received events from here, and has not asked for more. */
+  get isHandedOver(): boolean {
+    return this.#offered > 0 && !this.#handover!.isUnread;
+  }
+
   next(): Promise<Next<T>> {
     this.#begin();
     this.#asked = undefined;
@@ -43,7 +48,7 @@ export class Batcher<T extends { type: unknown; token?: Token }> {
 
   /** Drops the events that were received. An earlier call that is still waiting returns an empty batch. */
   #begin(): void {
-    if (this.#offered > 0 && !this.#handover!.isUnread) this.#held.splice(0, this.#offered);
+    if (this.isHandedOver) this.#held.splice(0, this.#offered);
     this.#offered = 0;
     this.#calls++;
     this.#wake({});

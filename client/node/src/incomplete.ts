@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import type { Client } from "./client.js";
 import type { Request } from "./engine.js";
 import type { Fields } from "./msgpack.js";
-import { reportRequest } from "./place.js";
+import type { Seat } from "./seat.js";
 import { nowMs } from "./sockets.js";
 
 const REPEAT_MS = 60000, OUTCOME_MS = 86400000;
@@ -17,8 +17,9 @@ export class IncompleteRow {
   #timer: NodeJS.Timeout | undefined;
   /** The repeat that may still take effect. */
   #request: Request | undefined;
+  #isCancelled = false;
 
-  constructor(private readonly client: Client) {}
+  constructor(private readonly client: Client, private readonly seat: Seat | undefined) {}
 
   repeat(report: Fields): void {
     assert(this.#timer === undefined, "the repeats of an earlier copy have stopped");
@@ -26,9 +27,10 @@ export class IncompleteRow {
   }
 
   #send(report: Fields): void {
-    if (this.#request) return;
-    const request = (this.#request = Object.assign(reportRequest(report), { timeoutMs: OUTCOME_MS }));
-    request.done = () => (this.#request = undefined);
+    if (this.#request || !this.seat?.isActive) return;
+    const request = (this.#request = Object.assign(this.seat.report(report), { timeoutMs: OUTCOME_MS }));
+    request.done = () => void (this.#isCancelled || (this.#request = undefined));
+    this.seat.watch(request, nowMs());
     this.client.engine.start(request, nowMs());
     this.client.work();
   }
@@ -42,6 +44,7 @@ export class IncompleteRow {
 
   /** A cancelled repeat may still take effect, so stop() returns false from then on. */
   close(): void {
-    if (!this.stop()) this.client.engine.cancel(Object.assign(this.#request!, { done: () => {} }));
+    this.#isCancelled = !this.stop();
+    if (this.#request) this.client.engine.cancel(this.#request);
   }
 }

@@ -15,8 +15,13 @@ export class ManualAck {
   #stateLast = -1;
   #stateEnd = -1;
 
+  /** Ignores all earlier tokens. */
+  restart(): void {
+    [this.#resets, this.#delivered, this.#acked, this.#stateLast, this.#stateEnd] = [this.#resets + 1, -1, -1, -1, -1];
+  }
+
   onReset(): Token {
-    [this.#resets, this.#delivered, this.#acked, this.#stateEnd] = [this.#resets + 1, -1, -1, -1];
+    this.restart();
     return this.onChange(0, true);
   }
 

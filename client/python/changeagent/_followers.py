@@ -7,6 +7,7 @@ from itertools import islice
 from typing import Any, Callable, Deque, List, Optional, Protocol, Set, TypeVar
 
 from ._codec import check_number
+from ._consumer import Consumer
 from ._engine import Engine
 from ._follow import Follower, Start, Stream
 from ._state_follow import StateFollower
@@ -44,6 +45,8 @@ class FollowerCore(Source[Event], Protocol):
 
 def open_follower(engine: Engine, stream: Stream, start: Start, work: Callable[[], object],
                   now_ms: int) -> FollowerCore[Any]:
+    if start.consumer:
+        return Consumer(engine, stream, start, work)
     if start.checkpoint:
         return StateFollower(engine, stream, start, work, now_ms)
     return Follower(engine, stream, start, work, now_ms)
@@ -60,7 +63,7 @@ def batch_maker(core: FollowerCore[T], count: int) -> Callable[[T, int], List[T]
 
 
 def _of_log(core: object) -> Optional[Follower]:
-    if isinstance(core, StateFollower):
+    if isinstance(core, (Consumer, StateFollower)):
         return core.log
     return core if isinstance(core, Follower) else None
 
@@ -83,12 +86,7 @@ class Followers:
     def add(self, follower: object, core: Source[object]) -> None:
         """Registers `core`, which is stopped after the program drops `follower`. `core` must not refer to `follower`,
         or the follower would never be freed."""
-        others = [other for other in self._cores if not other.is_finished()]
-        follower_of_log = _of_log(core)
-        if follower_of_log is not None:
-            for other in others:
-                follower_of_log.succeed(_of_log(other))
-        self._cores = {core, *others}
+        self._cores = {core, *(other for other in self._cores if not other.is_finished())}
         weakref.finalize(follower, self._dropped.append, core).atexit = False
 
     def stop_dropped(self, now_ms: int) -> None:
