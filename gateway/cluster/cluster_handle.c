@@ -2,7 +2,12 @@
 
 #include "client/private.h"
 
+#include <pthread.h>
 #include <sys/stat.h>
+
+static pthread_mutex_t substitutes_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct bytes substitutes; /* see cluster_handle_share_nodes */
+static _Atomic bool has_substitutes;
 
 /* Returns a number that changes whenever the credentials file changes. */
 static uint64_t file_version(const struct cluster_handle *handle)
@@ -33,9 +38,24 @@ struct ca *cluster_handle_get(struct cluster_handle *handle)
 {
     if (handle->ca == NULL || (!handle->is_pinned && cluster_handle_is_outdated(handle)))
         reopen(handle);
-    if (handle->ca != NULL)
-        seen_forget(handle->ca);
+    if (handle->ca == NULL)
+        return NULL;
+    seen_forget(handle->ca);
+    if (has_substitutes && handle->only < 0 && handle->endpoint == NULL) {
+        pthread_mutex_lock(&substitutes_lock);
+        node_list_add_substitutes(handle->ca, &substitutes);
+        pthread_mutex_unlock(&substitutes_lock);
+    }
     return handle->ca;
+}
+
+void cluster_handle_share_nodes(const struct cluster_handle *handle)
+{
+    pthread_mutex_lock(&substitutes_lock);
+    bytes_clear(&substitutes);
+    node_list_print_substitutes(handle->ca, &substitutes);
+    has_substitutes = substitutes.size > 0;
+    pthread_mutex_unlock(&substitutes_lock);
 }
 
 bool cluster_handle_is_outdated(const struct cluster_handle *handle)

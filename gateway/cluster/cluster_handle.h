@@ -30,6 +30,11 @@ struct cluster_handle {
  * makes the handle forget those changes, because a restore may have removed them from the log. */
 struct ca *cluster_handle_get(struct cluster_handle *handle);
 
+/* A handle learns the members from a node, so one that is opened while the configured nodes are
+ * down cannot. A thread with an open handle calls this regularly, to pass on the members that it
+ * uses. */
+void cluster_handle_share_nodes(const struct cluster_handle *handle);
+
 /* True if the credentials file has changed since cluster_handle_get. */
 bool cluster_handle_is_outdated(const struct cluster_handle *handle);
 

@@ -64,6 +64,8 @@ static void write_consumer(struct json_out *json, const struct consumer_states *
         json_out_flag(json, "starting", true);
     if (info->is_incomplete)
         json_out_flag(json, "incomplete", true);
+    if (info->is_active)
+        json_out_flag(json, "active", true);
     if (info->is_before_fork)
         json_out_flag(json, "beforeFork", true);
     if (info->is_derived)

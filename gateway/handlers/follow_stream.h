@@ -20,8 +20,9 @@ enum follow_page {
 uint64_t follow_stream_filter(const struct http_request *request, const struct ca *ca,
                               bool is_copy);
 
-/* Makes a stream the reply to the request. The caller continues with event_stream_begin. */
-void follow_stream_open(struct http_request *request);
+/* Makes a stream the reply to the request. The caller continues with event_stream_begin, and the
+ * job `begin`, which is repeated for a worker (follow_seat.h). */
+void follow_stream_open(struct http_request *request, http_job *begin);
 
 /* Moves the stream to `id`, and sends the page after it, preceded by `reset` if `resets` is true.
  * Sends nothing unless it returns FOLLOW_PAGE_SENT, and can then be called again. */

@@ -199,6 +199,9 @@ static void write_parameters(struct json_out *json, const struct route *route)
                         route_is_write(route) ? REQUIRED : OPTIONAL,
                         "the id of the last event that the client has handled");
         end_parameter(json, "string");
+        if (route->name == ROUTE_follow)
+            write_header(json, "Changeagent-Stored",
+                         "true if a worker's id is from a store that has survived its process");
     } else if (route_is_write(route) && !names_consumer(route) &&
                route->name != ROUTE_release_abort)
         write_header(json, "Idempotency-Key",

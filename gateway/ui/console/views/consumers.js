@@ -40,7 +40,8 @@ function columns(labels, now) {
     { title: "Position", look: "number", isLabeled: true, cell: ({ position, derived }) =>
       [position, derived && h("span.quiet", { title: "It has reported an earlier position, but no change in between matches its filter." }, " (derived)")] },
     { title: "Unread", look: "number nowrap", isLabeled: true, cell: backlogOf },
-    { title: "Last seen", isLabeled: true, cell: ({ acked }) => acked > 0 && ago(acked, now) },
+    { title: "Last seen", isLabeled: true, cell: ({ acked, active }) =>
+      [acked > 0 && ago(acked, now), active && h("span.quiet", { title: "A process with this name is connected." }, " (active)")] },
     { title: "Failure", look: "wrap whole failure", cell: ({ state, failure, failedAt, live, detail, relay }) =>
       !failure ? detail && !relay && h(state === "failed" ? "span.toned.bad" : "span.quiet", detail) : [h("span.toned.bad", failure), failedAt > 0 && !relay && h("span.quiet.nowrap", ` (at change ${failedAt})`),
         live > 0 && h("span.quiet", ` The files of change ${live} are live.`)] },

@@ -11,7 +11,7 @@ static const struct cursor head = {.cluster = {1}, .history = 5, .id = 100, .has
 static struct follow_id id_at(uint64_t history, uint64_t position, uint64_t until, uint64_t known)
 {
     return (struct follow_id){
-        {.cluster = {1}, .history = history, .id = position}, FILTER, until, known};
+        {.cluster = {1}, .history = history, .id = position}, FILTER, until, known, 0};
 }
 
 static bool parses(const char *suffix, struct follow_id *id)
@@ -29,11 +29,25 @@ static bool resumes(struct follow_id id)
 
 TEST(the_longest_id_is_read_back)
 {
-    struct follow_id id = {head, UINT64_MAX, UINT64_MAX - 1, UINT64_MAX}, read;
+    struct follow_id id = {head, UINT64_MAX, UINT64_MAX - 1, UINT64_MAX, 0}, read = {0};
     char suffix[FOLLOW_SUFFIX_MAX];
     follow_id_print_suffix(&id, suffix);
     CHECK(parses(suffix, &read));
     CHECK(memcmp(&id, &read, sizeof id) == 0);
+}
+
+TEST(the_id_of_a_worker_has_its_process_and_still_shows_another_filter)
+{
+    const uint64_t filter = 0x123456789abcdef0;
+    for (uint64_t process = 0; process <= FOLLOW_PROCESS_MAX; process = 2 * process + 1) {
+        struct follow_id id = {head, filter, 1, 2, process}, same, other;
+        char suffix[FOLLOW_SUFFIX_MAX];
+        follow_id_print_suffix(&id, suffix);
+        CHECK(parses(suffix, &same) && parses(suffix, &other));
+        follow_id_take_process(&same, filter);
+        follow_id_take_process(&other, filter + 1);
+        CHECK(same.filter == filter && same.process == process && other.filter != filter + 1);
+    }
 }
 
 TEST(a_malformed_id_is_rejected)
