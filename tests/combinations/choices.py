@@ -139,12 +139,14 @@ EVENTS = {
     "sleeper": follower_events.sleeper,
     "undone failover": follower_events.undone_failover,
     "other release": follower_events.other_release,
+    "second process": follower_events.second_process,
 }
 FAILOVERS = {"lossless failover", "failover", "rejoined server", "undone failover"}
 STATES = {"disturbed state", "fork in a state", "killed in a reset"}
 OPTIONS, GRANTS = {"grown filter", "shrunk filter"}, {"grown certificate", "shrunk certificate"}
 # These choices need a consumer with a name.
-NAMED = {*(("event", name) for name in OPTIONS | {"killed in a reset", "sleeper", "undone failover", "other release"}),
+NAMED = {*(("event", name) for name in OPTIONS | {"killed in a reset", "sleeper", "undone failover", "other release",
+                                                  "second process"}),
          ("release", "1.5.0")}
 FORKS = FAILOVERS | {"restore", "two forks", "fork in a state"}
 

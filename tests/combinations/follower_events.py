@@ -1,5 +1,7 @@
 """Events that concern what the cluster knows about a follower: its filter, its copy and its release. Each function gets
 the Play."""
+import os
+import select
 import signal
 import time
 from collections.abc import Callable
@@ -8,6 +10,7 @@ from typing import TYPE_CHECKING
 import events
 import state_events
 from filters import FILTERS
+from kit.files import read_text
 from oracle import Fault
 
 if TYPE_CHECKING:
@@ -51,6 +54,36 @@ def upgrade(play: "Play") -> None:
     if play.world.followers is not play.world.product:
         stop(play)
         play.swap_release()
+
+
+# ---- two processes ----
+
+
+def second_process(play: "Play") -> None:
+    """It must stand by, and print nothing. Then it ends, or the first one does, and it counts as the next start."""
+    reader, log = play.reader, play.world.path("second.log")
+    upgrade(play)
+    store_head(play)
+    first = reader.process
+    second = reader.spawn(log)
+    reader.process = first
+    reader.read_until(lambda: None if "standing by" in read_text(log) else ("no standby", "its log line"), every=0.1)
+    events.writes(play)
+    store_head(play)
+    if reader.process is first and (second.poll() is not None or select.select([second.stdout], [], [], 0)[0]):
+        raise Fault("two active processes", "the second one has printed or ended: %r" % read_text(log))
+    if reader.process is not first or play.random.random() < 0.3:
+        second.kill()
+        second.wait()
+        return
+    second.send_signal(signal.SIGSTOP)
+    stop(play)
+    os.replace(log, play.world.path("consumer.log"))
+    reader.process = second
+    reader.launch()
+    play.oracle.may_reset |= reader.uses_checkpoints
+    events.writes(play)
+    reader.catch_up()
 
 
 # ---- filters ----

@@ -57,7 +57,7 @@ class Reader:
         """Makes the next start a first one."""
         self.remember()
         if self.stored() is not None or self.play.is_gateway_copy:
-            self.world.put({"name": self.listed_name}, consumer=True)
+            self.world.remove_consumer(self.listed_name)
         self.oracle.assume(0)
 
     def start_afresh(self) -> None:
@@ -136,11 +136,12 @@ class Reader:
                        may_reset=is_absent, is_oldest="oldest" in self.start)
         return None
 
-    def spawn(self):
+    def spawn(self, path=None):
         argv = self.play.consumer.command(self.world, self.start | self.play.filter.options)
-        with open(self.world.path("consumer.log"), "wb") as log:
+        with open(path or self.world.path("consumer.log"), "wb") as log:
             self.process = self.world.sandbox.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
                                                   bufsize=0, env=self.world.followers.environment)
+        return self.process
 
     def launch(self):
         """If spawn() has started a process that has not reached a working node, that process is continued."""

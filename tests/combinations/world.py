@@ -104,6 +104,13 @@ class World:
         rows = self.ask("consumers", name=name, consistency="linearizable").get("consumers", [])
         return next((row.get("position", 0) for row in rows if row["name"] == name), None)
 
+    def remove_consumer(self, name):
+        """A killed process keeps its name for a moment, and longer if its node was killed too."""
+        def rows():
+            return self.ask("consumer_page", pattern=name, passive=True, consistency="linearizable")["consumers"]
+        wait_for("the end of its seat", lambda: not any(row.get("active") for row in rows()), every=0.1)
+        self.put({"name": name}, consumer=True)
+
     def move_position(self, name, position):
         self.put({"name": name, "position": position, "history": self.log.history, "move": True}, consumer=True)
 

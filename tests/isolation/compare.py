@@ -7,6 +7,7 @@ from kit.harness import check
 HELD_EQUAL = {"Ids", "Trims", "The cluster"}  # rows of the manual that the test keeps equal, and therefore compares
 ABSENT = "<absent>"
 EARLIEST_TIME = re.compile(r"(?<=\(time )[\dT:.-]+Z")  # in the error for a point that is too early
+FILTER, PROCESS_BITS = re.compile(r"(?<=~)\d+(?=~\d+~\d+$)"), 40  # in the id of a worker, the low bits are random
 
 
 def masked_fields():
@@ -26,7 +27,9 @@ def without_identity(value, world):
         return value.replace(bytes.fromhex(world.hello["cluster"]), b"<cluster>").replace(history, b"<history>")
     for text, placeholder in world.identity.items() if isinstance(value, str) else ():
         value = value.replace(text, placeholder)
-    return EARLIEST_TIME.sub("<time>", value) if isinstance(value, str) else value
+    if not isinstance(value, str):
+        return value
+    return EARLIEST_TIME.sub("<time>", FILTER.sub(lambda found: str(int(found[0]) >> PROCESS_BITS), value))
 
 
 def is_masked(path, *pair):

@@ -115,6 +115,9 @@ class Neighbor:
         label = chance.choice(names.B_LABELS)
         place = {"name": label, "position": world.last_id - chance.randrange(2), "history": world.hello["history"]}
         world.put(label.partition(".")[0], place, consumer=True)
+        seat = {"name": chance.choice(names.B_LABELS), "process": chance.randint(1, 2)}
+        world.put(seat["name"].partition(".")[0], dict(seat, **{chance.choice(["claim", "claim", "release"]): True}),
+                  consumer=True)
         self.report_failure()
         self.report_without_permission()
         world.put("operator", {**self.selector(), "changes_s": chance.randint(10 ** 4, 10 ** 5)}, rule=True)

@@ -95,6 +95,12 @@ class Draw:
                         {"tag": self.mostly(names.A_TAGS + ["common"], names.B_NAMES, 0.5)})
         return dict(name, id=self.one(0, self.id()))
 
+    def seat_reports(self, place):
+        """A's own seats end at times that differ, so it claims only B's names, with the processes that B uses."""
+        foreign = {"name": self.chance.choice(names.B_LABELS), "process": self.one(1, 2)}
+        return (dict(foreign, claim=True), dict(foreign, claim=True, resumes=True), dict(foreign, release=True),
+                dict(place, **foreign), {"name": "*", "vacate": True, "seat": 1})
+
     def body(self, fields):
         label, term = self.consumer(), self.terms(0.5)[0]
         place = {"name": label, "position": self.id(), "history": self.world.hello["history"]}
@@ -107,7 +113,8 @@ class Draw:
         tables = {"consumer": self.one(place, follower, follower, follower, dict(place, move=True),
                                        dict(place, hold_s=9), {"name": label}, {"name": "*", "suspect": True},
                                        {"name": label, "position": self.id(), "incomplete": True},
-                                       watcher, {"name": label, "prefix": self.prefix(), "starting": True}),
+                                       watcher, {"name": label, "prefix": self.prefix(), "starting": True},
+                                       *self.seat_reports(place)),
                   "holder": {"name": label}, "client": {"name": label}, "validator": {"name": label},
                   "rule": {"tag": term}, "checkpoint": {"scope": term}, "settings": {"limits.tags": 64},
                   "revoke": {"writer": bytes(16), "until": 1}}
@@ -371,12 +378,14 @@ HEADERS = {
     "Last-Event-ID": Draw.cursor,
     "follow.Last-Event-ID": Draw.follow_id,
     "Accept": among("text/event-stream"),
+    "Changeagent-Stored": among("true"),
 }
 
 ROUTE_HEADERS = {
     **each("changes_write value_write value_delete rollback", ["Idempotency-Key"]),
     "changes_read": ["Accept", "Last-Event-ID"],
-    **each("watch follow", ["Last-Event-ID"]),
+    "watch": ["Last-Event-ID"],
+    "follow": ["Last-Event-ID", "Changeagent-Stored"],
     **each("change_data key_read", ["If-Match", "If-None-Match"]),
     **each("key_write key_delete", ["If-Match", "If-None-Match", "Idempotency-Key"]),
 }

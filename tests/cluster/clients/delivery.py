@@ -9,7 +9,7 @@ from kit.backups import launch
 from kit.changes import write_many
 from kit.checkpoints import Consumer, Maker, wait_listed
 from kit.clocks import cluster_with_clocks, let_a_week_pass
-from kit.commands import CHANGEAGENT, check_exit
+from kit.commands import CHANGEAGENT
 from kit.consumers import place, places, wait_position
 from kit.credentials import Node, follow_as
 from kit.files import directory_in, text_of
@@ -218,16 +218,9 @@ def test_a_follower_of_a_path_notices_a_restore_to_an_earlier_change(sandbox):
 # ---- one name, several users ----------------------------------------------------------------
 
 
-def test_a_consumer_name_that_is_used_twice_is_reported(sandbox):
+def test_a_consumer_that_is_alone_logs_nothing(sandbox):
     node = one_node(sandbox)
-    consumer = Consumer(sandbox, [node], "--consumer", "c")
-    wait_position(node, "c", 0)
-    check_exit(node, "consumer", "set", "c", "--position", "0", code=0, says=["stop it first"])
-    check(text_of(consumer.path + ".err") == "", text_of(consumer.path + ".err"))
     write_many(node, 1)
-    wait_for("a warning", lambda: "another process uses this name" in text_of(consumer.path + ".err"), every=0.05)
-    wait_position(node, "c", 1)
-
     alone = Consumer(sandbox, [node], "--consumer", "d")
     wait_position(node, "d", 1)
     wait_position(node, "d", write_many(node, 1))

@@ -4,7 +4,7 @@ import time
 
 from kit.credentials import Node
 from kit.harness import check, run_tool, wait_for
-from kit.python_library import Server, changeagent, collect_warnings, raised, run_program
+from kit.python_library import Server, changeagent, raised, run_program
 
 
 def test_python_consumer_stores_its_start_before_it_delivers(sandbox):
@@ -80,17 +80,15 @@ def test_python_consumer_continues_where_its_dropped_predecessor_stopped(sandbox
     check(received == [1, 2, 3, 3, 4, 5, 5, 6, 7, 7, 8, 9], "only the change in hand may come again: %r" % received)
 
 
-def test_python_consumer_warns_when_its_position_is_changed(sandbox):
-    server, warnings = Server(sandbox), collect_warnings()
-    server.write(9)
-    with changeagent.Client(server.api) as client:
-        for name in ("alone", "shared"):
-            with client.follow(consumer=name) as follower:
-                check([follower.next(30).id for _ in range(3)] == [1, 2, 3], "the changes")
-                if name == "shared":
-                    check(run_tool(server.node, "consumer", "set", name, "--position", "1")[0] == 0, "consumer set")
-    check(len(warnings) == 1 and "shared: another process uses" in warnings[0], "%r" % warnings)
-    check(server.positions() == {"alone": 2, "shared": 2}, "%r" % server.positions())
+def test_python_consumer_ignores_its_tokens_after_a_move(sandbox):
+    server = Server(sandbox)
+    server.write(2)
+    with changeagent.Client(server.api) as client, client.follow(consumer="c", manual_ack=True) as follower:
+        stale = [follower.next(30) for _ in range(2)][-1]
+        check(run_tool(server.node, "consumer", "set", "c", "--position", "0")[0] == 0, "consumer set")
+        check([stale.id, follower.next(30).id, follower.next(30).id] == [2, 1, 2], "the changes")
+        follower.ack(stale)
+    check(server.positions() == {"c": 0}, "%r" % server.positions())
 
 
 def test_python_follower_starts_at_the_oldest_change_and_gives_advice_that_works(sandbox):

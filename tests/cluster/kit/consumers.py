@@ -90,6 +90,36 @@ def start_idle_tenants(node, count):
     return sockets
 
 
+class Line:
+    """A connection that sends reports, and keeps the notices that arrive."""
+
+    def __init__(self, node, client=None):
+        self.notices, self.history = [], history_of(node)
+        if client:
+            self.socket = client.connect(zmq.DEALER, node.keyed.api)
+            self.ask(verb="hello", certificate=client.fields["certificate"])
+        else:
+            self.socket = context.socket(zmq.DEALER)
+            self.socket.connect(node.places()["api"])
+        self.socket.linger, self.socket.rcvtimeo = 0, PATIENCE_MS
+
+    def ask(self, **fields):
+        self.socket.send(msgpack.packb({"req": 7, **fields}))
+        while (reply := msgpack.unpackb(self.socket.recv()))["verb"] == "claim_again":
+            self.notices.append(reply)
+        return reply
+
+    def put(self, name="a", born=0, **body):
+        """Returns the name of the error, or None."""
+        body = dict(body, name=name, **({"history": self.history} if "position" in body else {}))
+        reply = self.ask(verb="put", consumer=True, txid=os.urandom(16), born=born, body=msgpack.packb(body))
+        return reply.get("error")
+
+    def wait_notice(self):
+        wait_for("claim_again", lambda: self.ask(verb="head") and self.notices)
+        return self.notices.pop(0)
+
+
 class NamedWatch:
     def __init__(self, sandbox, node, name, prefix, *expire_s):
         program = os.path.join(os.path.dirname(harness.LOAD), "report_client")

@@ -7,6 +7,7 @@ from typing import Any
 
 from kit.files import read_text, write_file
 from kit.harness import Cluster, Sandbox, probe_status, tool, wait_for
+from kit.releases import start_with
 from kit.slow_link import SlowLink
 
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"CURVE".ljust(20, b"\0") + bytes(32)
@@ -23,7 +24,7 @@ def voters_apart(sandbox: Sandbox, rtt_ms: int, **more: Any) -> tuple[Cluster, l
     return cluster, links
 
 
-def start_replica(link: SlowLink, cluster: Cluster, contact: Any) -> Any:
+def start_replica(link: SlowLink, cluster: Cluster, contact: Any, programs: str = tool.BIN) -> Any:
     """Starts a node on the far side that joins as a replica."""
     node = tool.Node(cluster.base, "n%d" % (len(cluster.nodes) + 1))
     os.makedirs(node.dir)
@@ -32,7 +33,7 @@ def start_replica(link: SlowLink, cluster: Cluster, contact: Any) -> Any:
     cluster.write_config(node, [], {"node": {"join": contact.places()["api"], "role": "replica"},
                                     "api": {"plain": "yes"}})
     cluster.nodes.append(node)
-    node.start()
+    start_with(programs, [node])
     return node
 
 

@@ -137,7 +137,8 @@ class Tenant:
 class Gateway:
     """One process of changeagent-gateway, on a port of its own."""
 
-    def __init__(self, sandbox, nodes, *flags, name="gateway", listen="127.0.0.1:0", api=None, programs=None):
+    def __init__(self, sandbox, nodes, *flags, name="gateway", listen="127.0.0.1:0", api=None, programs=None,
+                 before=()):
         self.log = os.path.join(sandbox.dir, name + ".txt")
         endpoints = api or endpoints_of(nodes)
         program = os.path.join(programs or tool.BIN, "changeagent-gateway")
@@ -145,12 +146,12 @@ class Gateway:
         names = {flag.split("=")[0] for flag in map(str, flags)}
         if not program.startswith(OLDER) and not names & {"--tokens", "--tls-client-ca", "--anonymous"}:
             self.argv.append("--anonymous=yes")
-        self.sandbox, self.url = sandbox, ""
+        self.sandbox, self.url, self.before = sandbox, "", before
         self.start()
 
     def start(self):
         with open(self.log, "w") as log:
-            self.process = self.sandbox.run(self.argv, stderr=log, stdin=subprocess.DEVNULL)
+            self.process = self.sandbox.run([*self.before, *self.argv], stderr=log, stdin=subprocess.DEVNULL)
 
         def find():
             check(self.process.poll() is None, "it ended with code %s: %s" % (self.process.returncode, self.said()))

@@ -330,16 +330,17 @@ class Sandbox:
             cluster.up()
         return cluster
 
-    def cluster_apart(self, count=3):
-        """A cluster whose nodes each have a network of their own. Gives it and the network between them."""
+    def cluster_apart(self, count=3, sites=0):
+        """A cluster whose nodes each have a network of their own, and so many further `sites`. Gives it and the network
+        between them."""
         from kit import network  # it needs this file
-        between = network.Network(count)
+        between = network.Network(count + sites)
         self.networks.append(between)
         between.open()
         cluster = Cluster(os.path.join(self.dir, "c%d" % len(self.clusters)))
         os.makedirs(cluster.base, exist_ok=True)
         self.clusters.append(cluster)
-        cluster.make(count, {"api": {"plain": "yes"}, "supervisor": {"budget": 63}}, between.homes())
+        cluster.make(count, {"api": {"plain": "yes"}, "supervisor": {"budget": 63}}, between.homes()[:count])
         cluster.up()
         return cluster, between
 

@@ -25,10 +25,10 @@ def go_environment(**more):
     return dict(os.environ, GOPROXY="off", GOTOOLCHAIN="local", GOFLAGS="-buildvcs=false", **more)
 
 
-def build_go(sandbox, source):
+def build_go(sandbox, source, module=GO_MODULE):
     """Builds a program outside the checkout, with a copy of the module and without cgo. Returns its path."""
     directory = directory_in(sandbox, "program")
-    shutil.copytree(GO_MODULE, directory + "/changeagent")
+    shutil.copytree(module, directory + "/changeagent")
     shutil.copy(source, directory)
     write_file(directory + "/go.mod",
                "module program\ngo 1.19\nrequire changeagent v0.0.0\nreplace changeagent => ./changeagent\n")

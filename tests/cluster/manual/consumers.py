@@ -10,7 +10,7 @@ import sys
 from kit.checkpoints import Maker, listed
 from kit.commands import execute
 from kit.consumers import places, wait_position
-from kit.files import directory_in, text_of
+from kit.files import directory_in, text_of, write_file
 from kit.harness import PATIENCE_S, ROOT, check, put_map, tool, wait_for
 from kit.manual import blocks, compile_example
 from kit.nodes import one_node
@@ -48,7 +48,7 @@ class Lamps:
 
 def test_the_command_on_the_consumers_page_keeps_a_directory(sandbox):
     node = one_node(sandbox)
-    follow, administer = blocks("docs/consumers.md", "sh")
+    follow, administer, _ = blocks("docs/consumers.md", "sh")
     lamps = Lamps(node, "lamps")
     lamps.burst(60)
     follower = sandbox.run(["bash", "-ec", follow.replace("changeagent follow", "exec changeagent follow")],
@@ -68,6 +68,22 @@ def test_the_command_on_the_consumers_page_keeps_a_directory(sandbox):
     advice = "changeagent " + done.stderr.split(": changeagent ")[-1]
     done = shell(sandbox, node, advice + follow.replace("--consumer porch", "--consumer porch --count 1"))
     check(done.returncode == 0, done.stderr)
+
+
+def test_one_of_the_two_replicas_on_the_consumers_page_ships(sandbox):
+    node, out = one_node(sandbox), os.path.join(sandbox.dir, "out")
+    write_file(os.path.join(sandbox.dir, "ship"), "#!/bin/sh\necho shipped $CHANGEAGENT_ID\n")
+    os.chmod(os.path.join(sandbox.dir, "ship"), 0o755)
+    sandbox.run(["bash", "-ec", blocks("docs/consumers.md", "sh")[2] + "trap 'kill $(jobs -p)' TERM; wait"],
+                cwd=sandbox.dir, env=environment(node), stdout=out, stderr=out)
+    try:
+        wait_for("a standby", lambda: "standing by" in text_of(out))
+        Lamps(node, "orders").burst(10)
+        wait_position(node, "shipping", 10)
+        check(re.findall(r"shipped (\d+)", text_of(out)) == [str(id) for id in range(1, 11)], text_of(out))
+    finally:
+        sandbox.processes[-1].terminate()
+        sandbox.processes[-1].wait(PATIENCE_S)
 
 
 def test_the_commands_of_the_readme_work_after_deletions_and_a_trim(sandbox):
