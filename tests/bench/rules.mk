@@ -44,6 +44,11 @@ $(OUT)/tests/bench/tenants_followers: %: %.o $(OUT)/tests/bench/fleet_content.o 
 bench-tenants: all $(addprefix $(OUT)/tests/,bench/tenants_followers bench/rival-load cluster/load)
 	@/usr/bin/python3 -B tests/bench/tenants.py $(TENANTS)
 
+# make bench-lone  Compare a consumer without a rival with that of 1.5.0. LONE=--help lists the rows. Needs root.
+.PHONY: bench-lone
+bench-lone: all node-library $(OUT)/tests/cluster/worker
+	@/usr/bin/python3 -B tests/bench/lone.py $(LONE)
+
 # make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
 $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 	$(LINK) $^ -lmicrohttpd -o $@

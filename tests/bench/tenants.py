@@ -9,6 +9,8 @@
            node of this build and of --against, and while a tenant runs `rollout` every 15 s.
   asleep   half of the most tenants are stopped, and the log is trimmed past them: `doctor`, `rollout` and
            `erase-history`. Then they start again.
+  restart  the node of the most tenants is killed and started, with this build and with --against: the time until each
+           tenant has a new change. None may lose its name.
   start    all tenants get their 100 keys from a trimmed log without checkpoints, 750 at a time, and each copy is
            compared.
   gateway  the gateway's CPU for a change, beside an event stream with a token for each tenant.
@@ -49,17 +51,20 @@ from fleet_consumers import stop
 from fleet_meters import enter_namespace, peak_mb, process_cpu_s
 from fleet_processes import PATIENCE_S
 from rivals import systems
-from table import harness
+from table import ROOT, harness
 from tenants_node import CREDENTIALS, Clients, Node, link_followers, sign_up_to
 from kit import gateway as http
 from kit.commands import CHANGEAGENT, execute
 from kit.consumers import consumer_rows
 from kit.credentials import Client
 from kit.keys import trim, try_put
+from kit.nodes import wait_level
+from kit.releases import level_of
 
 LOG_CHANGES, PUTS_PER_S, KEYS_EACH = 200000, 50, 100
 POLL_S = 5  # the long poll of a follower
 DEFER_S = 300  # a follower stores its position at least this often
+VACATE_S = 8  # by then, a node has freed the seats of its earlier run
 ASKED_S = 15  # no follower defers for this long after a command has asked for positions
 WRITES = systems.Load(outstanding=256, connections=8, size=256, seconds=2, warm=0)
 
@@ -276,6 +281,41 @@ def asleep(run: Run) -> None:
         run.state("%d sleepers wake without an error; doctor names t0" % woken.count, time.monotonic() - begin, "s", "")
 
 
+# ---- restart --------------------------------------------------------------------------------
+
+
+def return_s(run: Run, build: Path | None) -> float:
+    count = run.options.tenants[-1]
+    with run.node(build) as node:
+        wait_level(node.node, level_of(build or ROOT))
+        node.write(range(count), 1)
+        followers = node.followers("returning", build).start(range(count))
+        node.check_copies(followers.wait())
+        time.sleep(2 * POLL_S + 1)
+        node.node.kill()
+        followers.output.write_text("")
+        begin = time.monotonic()
+        node.start()
+        node.write(range(count), 1)
+        node.check_copies(followers.wait())
+        seconds = time.monotonic() - begin
+        if build is None:
+            time.sleep(VACATE_S)
+            active = sum(bool(row.get("active")) for row in consumer_rows(node.node))
+            harness.check(active == count and followers.are_ready(), "only %d names are active" % active)
+            harness.check("stand" not in followers.output.with_suffix(".log").read_text(), "a tenant has stood by")
+        return seconds
+
+
+def restart(run: Run) -> None:
+    ours = return_s(run, None)
+    run.state("%d tenants have a change from after a restart" % run.options.tenants[-1], ours, "s", "")
+    if run.options.against:
+        link_followers(run.options.against)
+        other = return_s(run, run.options.against)
+        run.judge("  against the other build", ours / other, "x", 1.5, "%.1f s" % other)
+
+
 # ---- start ----------------------------------------------------------------------------------
 
 
@@ -458,7 +498,7 @@ def writes(run: Run) -> None:
                       time.monotonic() - begin), at_least=True)
 
 
-ROWS = {row.__name__: row for row in (idle, waiting, entries, asleep, start, gateway, follow, poll, writes)}
+ROWS = {row.__name__: row for row in (idle, waiting, entries, asleep, restart, start, gateway, follow, poll, writes)}
 
 
 def read_options() -> argparse.Namespace:
@@ -468,7 +508,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--controls", type=lambda text: list(filter(None, text.split(","))),
                         default="nats,nats-beats,etcd", help="of `idle` and `waiting`; default: %(default)s")
     parser.add_argument("--against", type=lambda text: Path(text).resolve(),
-                        help="for `entries` and `writes`, a checkout in which `make all` has run")
+                        help="for `entries`, `restart` and `writes`, a checkout in which `make all` has run")
     parser.add_argument("--seconds", type=int, default=10, help="of a measurement; default: 10")
     parser.add_argument("--minutes", type=float, default=10, help="of `follow`; default: 10")
     parser.add_argument("--turns", type=int, default=8, help="of `writes`; default: 8")

@@ -1,13 +1,13 @@
 /* tenants_followers.c - followers of many tenants, each with its own certificate and connection.
  *
- *     tenants_followers named|prefix|state CREDENTIALS ENDPOINT FIRST COUNT
+ *     tenants_followers named|returning|prefix|state CREDENTIALS ENDPOINT FIRST COUNT
  *
  * Tenant number 7 is called t7, and uses the file CREDENTIALS/t7.cred. A `named` follower reads the
  * tags below t7/ from the first change on, as the consumer t7, and a `prefix` follower the keys
  * below t7/. A `state` follower asks for the current state of whatever its certificate allows. When
  * a follower has caught up, it prints its name, and the SHA-256 of a line "ID KEY DATA" for each
- * change that it has received. A `state` follower then disconnects. The process runs until it is
- * killed. */
+ * change that it has received. A `state` follower then disconnects, and a `returning` one, which is
+ * otherwise `named`, prints again after each later change. The process runs until it is killed. */
 #include "client/checkpoint.h"
 #include "common/clock.h"
 #include "tests/bench/fleet_content.h"
@@ -31,7 +31,7 @@ struct tenant {
     struct ca_follow *follow;
     uint64_t due_ms;
     crypto_hash_sha256_state copy;
-    bool is_named, is_by_prefix, has_printed;
+    bool is_named, is_by_prefix, is_returning, has_printed;
 };
 
 static void log_line(void *owner, const char *line)
@@ -72,7 +72,8 @@ static void print_copy(struct tenant *tenant)
 {
     uint8_t digest[crypto_hash_sha256_BYTES];
     char text[2 * sizeof digest + 1];
-    crypto_hash_sha256_final(&tenant->copy, digest);
+    crypto_hash_sha256_state copy = tenant->copy;
+    crypto_hash_sha256_final(&copy, digest);
     printf("%s %s\n", tenant->name, sodium_bin2hex(text, sizeof text, digest, sizeof digest));
     fflush(stdout);
     tenant->has_printed = true;
@@ -84,6 +85,7 @@ static void tenant_run(struct tenant *tenant)
     enum ca_code code;
     while ((code = ca_follow_next(tenant->follow, 0, &row)) != CA_AGAIN) {
         require(code == CA_OK || code == CA_RESET, ca_last_error(tenant->ca)->detail);
+        tenant->has_printed &= !tenant->is_returning;
         require(!tenant->has_printed, "a follower has received something after it had caught up");
         if (code == CA_RESET)
             crypto_hash_sha256_init(&tenant->copy);
@@ -123,6 +125,7 @@ int main(int argc, char **argv)
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = &tenants[i]};
         snprintf(tenants[i].name, sizeof tenants[i].name, "t%zu", first + i);
         tenants[i].is_named = strcmp(argv[1], "state") != 0;
+        tenants[i].is_returning = strcmp(argv[1], "returning") == 0;
         tenants[i].is_by_prefix = strcmp(argv[1], "prefix") == 0;
         tenant_open(&tenants[i], argv[2], argv[3]);
         require(epoll_ctl(epoll, EPOLL_CTL_ADD, ca_fd(tenants[i].ca), &event) == 0,

@@ -94,11 +94,14 @@ class Node:
         self.api, stream = ("tcp://127.0.0.1:%d" % port for port in harness.tool.free_ports(2))
         cluster = sandbox.cluster(1, {"node": {"credentials": CREDENTIALS / "authority" / "n1.cred"},
                                       "api": {"keyed_listen": self.api, "keyed_stream": stream}}, start=False)
-        start_with(str(checkout / "build/bin") if checkout else harness.tool.BIN, cluster.nodes)
-        harness.wait_leader(cluster.nodes)
-        self.sandbox, self.node = sandbox, wait_level(cluster.nodes[0], OLDER_LEVEL)
-        self.plain, self.pids = self.node.places()["api"], pids_of(self.node)
+        self.sandbox, self.node = sandbox, cluster.nodes[0]
+        self.plain, self.programs = self.node.places()["api"], checkout / "build/bin" if checkout else harness.tool.BIN
+        self.start()
         self.copies = defaultdict(hashlib.sha256)  # by tenant, as tenants_followers.c computes them
+
+    def start(self) -> None:
+        start_with(str(self.programs), [self.node])
+        self.pids = pids_of(wait_level(harness.wait_leader([self.node]), OLDER_LEVEL))
 
     def cpu_s(self) -> float:
         return sum(map(process_cpu_s, self.pids))
