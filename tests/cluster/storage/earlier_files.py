@@ -130,7 +130,7 @@ def test_a_killed_cluster_of_0_2_0_starts_while_a_member_is_down(sandbox):
     for node in others:
         node.start()
     for node in others:
-        wait_level(node, LEVEL)
+        wait_level(node)
         command(node, "put", "without " + late.name, "--key", node.name, "--ttl", "1h")
         check(command(node, "get", node.name, "--raw", "--linearizable") == "without " + late.name, "another value")
     rows = dump(wait_leader(others))
@@ -139,6 +139,7 @@ def test_a_killed_cluster_of_0_2_0_starts_while_a_member_is_down(sandbox):
     check(not lost, "%d acknowledged writes are lost, first %r" % (len(lost), lost[:1]))
 
     late.start()
+    wait_level(late, LEVEL)
     wait_caught_up(cluster.nodes)
     check("event=snapshot_installed" not in log_of(late), "it has not replayed the log")
     check(dump(late) == rows, "it has other ids or hashes")
