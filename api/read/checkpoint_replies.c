@@ -18,7 +18,7 @@ void checkpoints_request(struct api *api, const struct frontend_route *route,
 {
     struct message reply = {.type = MESSAGE_CHECKPOINTS_ARE};
     const struct node_state *state = &api->state;
-    const struct checkpoint_log log = log_of(state);
+    struct checkpoint_log log = log_of(state);
     SCOPED(bytes) checkpoints = {0};
     SCOPED(bytes) building = {0};
     struct refusal refusal = request_readable(state);
@@ -26,6 +26,8 @@ void checkpoints_request(struct api *api, const struct frontend_route *route,
         reply_error(api, route, message->request, refusal.err, refusal.detail);
         return;
     }
+    if (message->checkpoints.for_tags)
+        log.first_id = max_u64(log.first_id, state->untracked_id + 1);
     checkpoint_list_encode(&state->checkpoints, &log, &checkpoints);
     checkpoint_list_encode_building(&state->checkpoints, &log, &building);
     reply.checkpoints_are = (struct message_checkpoints_are){

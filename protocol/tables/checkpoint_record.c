@@ -64,7 +64,7 @@ static bool is_hash(const struct wire_value *value)
 
 /* ---- fields ---------------------------------------------------------------------------------- */
 
-enum { OF_START = 1, OF_END = 2, OF_DROP = 4, OF_ALL = 8 };
+enum { OF_START = 1, OF_END = 2, OF_DROP = 4, OF_ALL = 8, IS_OPTIONAL = 16 };
 
 /* `min` and `max` limit the value of a number, or the length of a string in bytes. */
 struct field {
@@ -93,6 +93,7 @@ static const struct field fields[] = {
      "takeover_s: must be 1 to 86400 seconds (a day)"},
     {AT(hold_s), OF_START | OF_END, 0, CHECKPOINT_HOLD_S_MAX, NULL,
      "hold_s: must be at most 5184000 seconds (60 days)"},
+    {AT(exact), OF_START | IS_OPTIONAL, 1, 1, NULL, "exact: must be 1"},
     {AT(history), OF_END, HISTORY_DIGITS, HISTORY_DIGITS, is_history,
      "history: must be the history of the log, as 16 lowercase hex digits"},
     {AT(newest), OF_END, 0, NUMBER_MAX, NULL,
@@ -174,7 +175,7 @@ enum err checkpoint_record_decode(struct span body, struct checkpoint_record *re
         return fail(ERR_BAD_REQUEST, form_rule, detail);
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
         bool belongs = fields[i].kinds & kind, is_there = seen & (1u << i);
-        if (is_there != belongs)
+        if (is_there != belongs && (is_there || (fields[i].kinds & IS_OPTIONAL) == 0))
             return fail(ERR_BAD_REQUEST, is_there ? form_rule : fields[i].rule, detail);
     }
     if (record->newest > record->end)
@@ -182,15 +183,21 @@ enum err checkpoint_record_decode(struct span body, struct checkpoint_record *re
     return ERR_NONE;
 }
 
+static bool is_encoded(const struct checkpoint_record *record, const struct field *field)
+{
+    uint32_t kind = kind_of(record) != 0 ? kind_of(record) : OF_ALL;
+    return (field->kinds & kind) != 0 && ((field->kinds & IS_OPTIONAL) == 0 || record->exact != 0);
+}
+
 void checkpoint_record_encode(const struct checkpoint_record *record, struct bytes *out)
 {
-    uint32_t kind = kind_of(record) != 0 ? kind_of(record) : OF_ALL, pairs = 0;
+    uint32_t pairs = 0;
     for (size_t i = 0; i < COUNT_OF(fields); i++)
-        pairs += (fields[i].kinds & kind) != 0;
+        pairs += is_encoded(record, &fields[i]);
     wire_pack_map(out, pairs);
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
         const void *at = (const uint8_t *)record + fields[i].offset;
-        if ((fields[i].kinds & kind) == 0)
+        if (!is_encoded(record, &fields[i]))
             continue;
         wire_pack_text(out, SPAN_TEXT(fields[i].name));
         if (fields[i].is_valid == NULL)

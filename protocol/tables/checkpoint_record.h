@@ -2,8 +2,8 @@
  * of the client's put and the body of the resulting log entry.
  *
  * A msgpack map with `scope` and at most one of:
- *   start  {after, by, takeover_s, hold_s}: a builder begins a checkpoint as of change `start`
- *   end    {by, history, newest, url, bytes, rows, sha256, hash, hold_s}: the file was stored
+ *   start  {after, by, takeover_s, hold_s, [exact]}: a builder begins a checkpoint as of change
+ * `start` end    {by, history, newest, url, bytes, rows, sha256, hash, hold_s}: the file was stored
  *   drop   removes the checkpoint as of change `drop`
  * A body with only `scope` removes the whole scope. Records are applied in checkpoints.h. All
  * servers must accept the same bodies, so the rules never change within a feature level. */
@@ -36,7 +36,8 @@ struct checkpoint_record {
     uint64_t after;            /* start: the id of the scope's newest existing checkpoint, or 0 */
     struct span by;            /* name of the builder: a-z A-Z 0-9 . _ - */
     uint64_t takeover_s;       /* start: how long other builders wait for the end record */
-    uint64_t hold_s;           /* how long the log after the checkpoints is retained */
+    uint64_t exact;  /* start: 1 if the builder reads with `copy` (lost_tags.h); omitted if 0 */
+    uint64_t hold_s; /* how long the log after the checkpoints is retained */
     /* end: the log's history id, which changes with each restore, as 16 hex digits. */
     struct span history;
     uint64_t newest;      /* end: the id of the scope's newest change up to `end`, or 0 */

@@ -49,6 +49,10 @@ struct checkpoints {
 
 extern const struct table_def checkpoints_table;
 
+/* Removes the checkpoints and builds of all scopes but `*`, and keeps their holds. Before feature
+ * level 16, these kept the keys that had lost their tags. Returns true if there is such a scope. */
+bool checkpoints_drop_of_tags(struct checkpoints *table);
+
 /* Returns true if the checkpoint exists and the log still has every change after it. */
 static inline bool checkpoint_is_usable(const struct checkpoint *checkpoint, uint64_t first_id)
 {

@@ -50,11 +50,24 @@ static enum err remove_rows(struct store *store, const struct slice *slice)
 void tag_sweep_close(struct tag_sweep *sweep)
 {
     bytes_close(&sweep->after);
+    departures_walk_close(&sweep->departures);
+}
+
+static enum err sweep_departures(struct tag_sweep *sweep, struct state *state)
+{
+    enum err err = departures_walk_step(&sweep->departures, state, sweep->pass_id);
+    if (err != ERR_NONE)
+        return err == ERR_BUSY ? ERR_NONE : err;
+    sweep->is_at_departures = false;
+    sweep->done_id = sweep->pass_id;
+    return ERR_NONE;
 }
 
 enum err tag_sweep_step(struct tag_sweep *sweep, struct state *state, uint64_t forgotten_id)
 {
     SCOPED(slice) slice = {.after = bytes_span(&sweep->after), .forgotten_id = forgotten_id};
+    if (sweep->is_at_departures)
+        return sweep_departures(sweep, state);
     if (slice.after.size == 0)
         sweep->pass_id = forgotten_id;
     enum err err = state_walk_tags(state, slice.after, add_tag, &slice);
@@ -67,7 +80,6 @@ enum err tag_sweep_step(struct tag_sweep *sweep, struct state *state, uint64_t f
     bytes_clear(&sweep->after);
     if (has_more)
         bytes_append_span(&sweep->after, bytes_span(&slice.last));
-    else
-        sweep->done_id = sweep->pass_id;
-    return ERR_NONE;
+    sweep->is_at_departures = !has_more;
+    return has_more ? ERR_NONE : sweep_departures(sweep, state);
 }

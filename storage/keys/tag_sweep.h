@@ -1,17 +1,20 @@
 /* tag_sweep.h - removes the rows of forgotten tags from state.db.
  *
  * A tag that has not been used for a long time is forgotten (apply_tags.h), and from then on its
- * rows are ignored. Each node removes them independently, in one pass over all tags. */
+ * rows are ignored. Each node removes them independently, in one pass over all tags and departures.
+ */
 #ifndef STORAGE_KEYS_TAG_SWEEP_H
 #define STORAGE_KEYS_TAG_SWEEP_H
 
-#include "storage/state/state.h"
+#include "storage/state/departures.h"
 
 /* A zeroed struct is ready for use. */
 struct tag_sweep {
     uint64_t done_id;   /* all tags whose newest change is at most this id have been removed */
     uint64_t pass_id;   /* what done_id will be after the current pass */
     struct bytes after; /* the last tag that the pass has read; empty between passes */
+    bool is_at_departures;
+    struct departures_walk departures;
 };
 
 void tag_sweep_close(struct tag_sweep *sweep);

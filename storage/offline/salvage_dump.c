@@ -174,6 +174,7 @@ static bool apply_record(struct salvage_dump *dump, const struct entry *entry)
                                   dump->from_state ? walk_keys : NULL,
                                   dump->from_state ? find_tag : NULL};
     bytes_clear(&dump->effects);
+    dump->apply.ignores_lost_tags = true;
     if (apply_entry(&dump->apply, entry, &source, &dump->effects) != ERR_NONE)
         return false;
     take_effects(dump, entry->index);

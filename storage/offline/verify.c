@@ -74,6 +74,23 @@ static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
     return ERR_NONE;
 }
 
+/* A missing row would leave a key in the copies of its tags. */
+static void check_departures(struct verify *verify, const struct effect *effect)
+{
+    SCOPED(bytes) stored = {0};
+    struct effect_link link;
+    struct span links = effect->links;
+    for (uint64_t id = effect->first_id; effect_link_next(&links, &link); id++) {
+        uint64_t found = DEPARTURES_NONE;
+        if (link.lost.size == 0 || id < verify->mark.first_id || id > verify->mark.last_id)
+            continue;
+        enum err err = departures_read(&verify->state, (struct span){0}, id - 1, &found, &stored);
+        if (err != ERR_NONE || found != id || !span_equal(bytes_span(&stored), link.lost))
+            verify_report_damage(verify, "state.db", err == ERR_NONE ? ERR_CORRUPT : err,
+                                 "the lost tags of change %" PRIu64 " differ from the log", id);
+    }
+}
+
 static void take_effects(struct verify *verify, uint64_t index)
 {
     struct span rest = bytes_span(&verify->effects);
@@ -83,6 +100,8 @@ static void take_effects(struct verify *verify, uint64_t index)
             struct outcome outcome = outcome_from_effect(&effect);
             pending_outcomes_add(&verify->pending, &outcome);
         }
+        if (effect_has_changes(&effect) && verify->has_state)
+            check_departures(verify, &effect);
         if (effect_has_changes(&effect) && verify->has_index &&
             segment_index_add_effect(&verify->index, &effect) != ERR_NONE)
             verify->has_index = false;
@@ -408,7 +427,7 @@ static bool is_same_mark(const struct apply_mark *a, const struct apply_mark *b)
            a->fork_id == b->fork_id && a->is_fork_committed == b->is_fork_committed &&
            a->forgotten_id == b->forgotten_id && a->first_id == b->first_id &&
            a->keep_index == b->keep_index && a->ttl_from_id == b->ttl_from_id &&
-           a->is_expiry_paused == b->is_expiry_paused &&
+           a->is_expiry_paused == b->is_expiry_paused && a->untracked_id == b->untracked_id &&
            memcmp(&a->tags, &b->tags, sizeof a->tags) == 0 &&
            memcmp(&a->boundary, &b->boundary, sizeof a->boundary) == 0 &&
            memcmp(a->cut_hash, b->cut_hash, HASH_SIZE) == 0 &&

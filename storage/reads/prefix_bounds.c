@@ -256,7 +256,7 @@ enum err prefix_bounds_skip(struct prefix_bounds *bounds, const struct consumer_
 {
     struct read_service *service = bounds->service;
     const struct query_callbacks callbacks = read_service_callbacks(service);
-    const uint64_t head[] = {UINT64_MAX - 1, row->name.size};
+    const uint64_t head[] = {UINT64_MAX - 1, row->name.size, row->is_copy};
     SCOPED(bytes) name = {0};
     bytes_append(&name, head, sizeof head);
     bytes_append_span(&name, row->name);

@@ -183,6 +183,11 @@ static enum err read_key_tables(struct slice *slice, struct state *state)
     return ERR_NONE;
 }
 
+static enum err read_departures(struct slice *slice, struct state *state)
+{
+    return departures_walk_step(&slice->check->departures, state, 0);
+}
+
 /* Once in a pass. */
 static enum err check_tables(const struct state_check *check, struct state *state)
 {
@@ -202,11 +207,13 @@ static read_slice *const phases[] = {
     [STATE_CHECK_TOMBSTONE_INDEX] = read_tombstones,
     [STATE_CHECK_VALUE_REFS] = read_value_refs,
     [STATE_CHECK_KEY_TABLES] = read_key_tables,
+    [STATE_CHECK_DEPARTURES] = read_departures,
 };
 
 void state_check_close(struct state_check *check)
 {
     bytes_close(&check->text);
+    departures_walk_close(&check->departures);
     *check = (struct state_check){0};
 }
 

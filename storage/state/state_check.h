@@ -10,7 +10,7 @@
 #ifndef STORAGE_STATE_STATE_CHECK_H
 #define STORAGE_STATE_STATE_CHECK_H
 
-#include "storage/state/state.h"
+#include "storage/state/departures.h"
 
 enum state_check_phase {
     STATE_CHECK_OUTCOMES,
@@ -21,6 +21,7 @@ enum state_check_phase {
     STATE_CHECK_TOMBSTONE_INDEX,
     STATE_CHECK_VALUE_REFS, /* the list of values that are in the log (log_values.h) */
     STATE_CHECK_KEY_TABLES, /* those of key_tables.h; `index` is the number of the table */
+    STATE_CHECK_DEPARTURES,
 };
 
 /* Zeroed: at the beginning. */
@@ -36,6 +37,7 @@ struct state_check {
     uint64_t sum;        /* over keys and their row ids; 0 after both phases */
     uint64_t last_rowid; /* where the walk of the rows ends */
     bool is_crossed;     /* the sums differed, so rows and index are compared one by one */
+    struct departures_walk departures;
 };
 
 void state_check_close(struct state_check *check);

@@ -279,8 +279,10 @@ static inline struct query_timer *start_timer(struct node *node)
 static inline const struct message_page *ask(struct node *node, struct message_read read,
                                              const char *tag)
 {
-    const struct query_callbacks calls = {first_use, newest_of, start_timer(node),
-                                          node,      NULL,      false};
+    const struct query_callbacks calls = {.first_use = first_use,
+                                          .newest_of_key = newest_of,
+                                          .timer = start_timer(node),
+                                          .owner = node};
     if (tag != NULL)
         read.tags.at[read.tags.count++] = SPAN_TEXT(tag);
     query_read(&node->segments, &calls, &read, &node->buffers, &node->page.page);

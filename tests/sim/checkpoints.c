@@ -22,6 +22,7 @@ static void make_start(struct world *world, const struct apply_mark *at,
 {
     record->start = at->last_id - world_chance(world, at->last_id < 3 ? at->last_id : 3);
     record->takeover_s = 1 + world_chance(world, 3);
+    record->exact = at->settings.feature_level >= SETTINGS_LEVEL_LOST_TAGS;
     record->hold_s = world_chance(world, 10);
 }
 

@@ -47,7 +47,7 @@ static void feed_one_put(struct message_feed tables)
     uint8_t settings[SETTINGS_COUNT * 8];
     SCOPED(bytes) links = {0}, effects = {0};
     struct effect put = {.change_count = 1, .index = 8, .first_id = 5, .last_id = 5, .ts = 80};
-    effect_link_append(&links, hash, NULL, 0);
+    effect_link_append(&links, hash, NULL, 0, (struct span){0});
     put.links = bytes_span(&links);
     effect_encode(&put, &effects);
     settings_save(&settings_default, settings);

@@ -37,7 +37,7 @@ static void apply_change(struct feed *feed, uint64_t id, struct span tag, uint64
     struct change change = {.data = SPAN("d", 1), .tags = {.count = 1, .at = {tag}}};
     change_body_begin(&body, 1);
     change_body_add(&body, &change);
-    effect_link_append(&links, hash, &previous, 1);
+    effect_link_append(&links, hash, &previous, 1, (struct span){0});
     struct effect effect = {.change_count = 1, .first_id = id, .last_id = id, .ts = 1};
     effect.links = bytes_span(&links);
     effect.body = bytes_span(&body);

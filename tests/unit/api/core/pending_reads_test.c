@@ -38,7 +38,8 @@ static void apply_change(const char *tag)
         change.tags.at[change.tags.count++] = SPAN_TEXT(tag);
     change_body_begin(&body, 1);
     change_body_add(&body, &change);
-    effect_link_append(&links, hash, (uint64_t[]){0}, (uint16_t)change.tags.count);
+    effect_link_append(&links, hash, (uint64_t[]){0}, (uint16_t)change.tags.count,
+                       (struct span){0});
     pending_reads_wake(&reads, &(struct effect){.change_count = 1,
                                                 .first_id = 1,
                                                 .last_id = 1,

@@ -17,7 +17,7 @@ static void add(uint64_t id, const char *key, size_t size, bool has_body)
     change_body_begin(&body, 1);
     change_body_add(&body,
                     &(struct change){.has_key = true, .key = SPAN_TEXT(key), .data = {data, size}});
-    effect_link_append(&links, hash, NULL, 0);
+    effect_link_append(&links, hash, NULL, 0, (struct span){0});
     const struct effect effect = {.first_id = id,
                                   .last_id = id,
                                   .links = bytes_span(&links),

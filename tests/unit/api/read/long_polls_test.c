@@ -41,7 +41,7 @@ static void apply_change(const char *tag)
     uint64_t id = ++api->state.last_id;
     change_body_begin(&body, 1);
     change_body_add(&body, &(struct change){.tags = {.at = {SPAN_TEXT(tag)}, .count = 1}});
-    effect_link_append(&links, api->state.hash, &(uint64_t){0}, 1);
+    effect_link_append(&links, api->state.hash, &(uint64_t){0}, 1, (struct span){0});
     reads_on_effect(api, &(struct effect){.change_count = 1,
                                           .first_id = id,
                                           .last_id = id,

@@ -72,7 +72,7 @@ static struct effect done(uint64_t body_hash)
 static void apply(struct effect effect)
 {
     SCOPED(bytes) links = {0};
-    effect_link_append(&links, api->state.hash, NULL, 0);
+    effect_link_append(&links, api->state.hash, NULL, 0, (struct span){0});
     effect.links = bytes_span(&links);
     writes_on_effect(api, &effect);
 }

@@ -313,7 +313,7 @@ TEST(effects_survive_their_layout)
                         .body = SPAN("b", 1)},
                   back;
     struct effect_link link;
-    effect_link_append(&links, start, previous, 2);
+    effect_link_append(&links, start, previous, 2, (struct span){0});
     in.links = bytes_span(&links);
     effect_encode(&in, &out);
     struct span rest = bytes_span(&out);

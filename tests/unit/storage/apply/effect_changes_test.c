@@ -75,7 +75,8 @@ TEST(parts_that_do_not_agree_are_found)
     const uint64_t none[8] = {0};
     uint16_t tags = load_u16(whole.links.data + HASH_SIZE);
     for (uint32_t i = 0; i < 3; i++) /* the second of other tags */
-        effect_link_append(&more, whole.links.data, none, i == 1 ? tags + 1 : tags);
+        effect_link_append(&more, whole.links.data, none, i == 1 ? tags + 1 : tags,
+                           (struct span){0});
     odd.links = bytes_span(&more);
     CHECK(count_changes(&odd, &end) == 1);
     CHECK(end == ERR_CORRUPT);
