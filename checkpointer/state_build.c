@@ -168,8 +168,7 @@ static enum err read_head(struct build *build, uint64_t least)
     return ERR_NONE;
 }
 
-/* Builds the file from a scan of the current keys. The result is exact for the scope `*`. If the
- * scope is a tag, the file omits the keys whose newest change no longer has that tag. */
+/* Builds the file from a scan of the current keys. */
 static enum err build_from_keys(struct build *build)
 {
     char draft[LOCAL_PATH_MAX];

@@ -29,6 +29,7 @@ struct seat {
     enum seat_state state;
     bool resumes;     /* the process has been active, and knows of no other since */
     bool is_unseated; /* the node cannot exclude other processes, so this one is simply active */
+    bool is_copy;     /* the follower gets departures; the owner sets this before the first step */
     bool has_claimed, was_denied;
     bool has_strays;   /* a claim was sent more than once, so it may yet arrive at another node */
     bool is_elsewhere; /* the process has claimed through another handle, which then has the seat */

@@ -1,5 +1,6 @@
 #include "delivery/rollout/backlog.h"
 
+#include "client/private.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
@@ -29,8 +30,8 @@ static struct backlog count_changes(const struct backlog_reader *reader,
         tags[query.tag_count++] = tag;
     while (clock_now_ms() < reader->deadline_ms) {
         struct ca_page *page;
-        if (ca_list_keys(reader->ca, &query, &(struct ca_key_filter){.prefix = info->prefix},
-                         &page) != CA_OK)
+        if (reads_list(reader->ca, &query, &(struct ca_key_filter){.prefix = info->prefix},
+                       info->is_copy ? LIST_FOR_COPY : LIST_PLAIN, &page) != CA_OK)
             break;
         ca_page_info(page, &page_info);
         uint32_t count = ca_page_count(page);
@@ -55,7 +56,7 @@ struct backlog backlog_read(struct backlog_reader *reader, const struct ca_consu
     if ((info->prefix == NULL && info->tags == NULL) || info->is_before_fork ||
         info->is_incomplete || info->is_rejected)
         return (struct backlog){0};
-    if (last == NULL || last->position != info->position ||
+    if (last == NULL || last->position != info->position || last->is_copy != info->is_copy ||
         (last->prefix == NULL) != (info->prefix == NULL) ||
         !span_equal(filter_of(last), filter_of(info)))
         reader->backlog = count_changes(reader, info);

@@ -9,44 +9,24 @@ db.execute("create table if not exists lamps (key primary key, state)")
 db.execute("create table if not exists position (id primary key, cursor)")
 
 
-def apply(change: changeagent.Change) -> None:
-    if change.delete:
-        db.execute("delete from lamps where key = ?", (change.key,))
-    elif change.key is not None:
-        db.execute("replace into lamps values (?, ?)", (change.key, change.data))
+def apply(event: changeagent.Change | changeagent.Reset) -> None:
+    if isinstance(event, changeagent.Reset):  # at the first start, and after a trim or a restore; all lamps follow
+        db.execute("delete from lamps")
+    elif event.delete:  # also if the key has lost the tag
+        db.execute("delete from lamps where key = ?", (event.key,))
+    elif event.key is not None:
+        db.execute("replace into lamps values (?, ?)", (event.key, event.data))
 
 
-def commit(cursor: str) -> str:
-    db.execute("replace into position values (1, ?)", (cursor,))
-    db.commit()  # stores the lamps and the cursor, atomically
-    return cursor
-
-
-def reload(client: changeagent.Client) -> str:
-    cursor = client.head().cursor  # read before the scan, so that no change made during the scan is missed
-    db.execute("delete from lamps")
-    for change in client.scan():  # the newest change of each key, even if trimmed from the log
-        if "lamps" in change.tags:
-            apply(change)
-    return commit(cursor)
-
-
-def follow(client: changeagent.Client, cursor: str) -> None:
-    with client.follow(tags=["lamps"], cursor=cursor) as follower:
-        while True:
-            end = time.monotonic() + 0.1  # apply a burst of changes in one transaction
-            while time.monotonic() < end and (change := follower.next(timeout=0.1)):
-                apply(change)
-            if follower.cursor != cursor:  # the cursor also advances while no lamp changes
-                cursor = commit(follower.cursor)
-
-
+(cursor,) = db.execute("select cursor from position").fetchone() or (None,)
 with changeagent.Client("tcp://10.0.0.1:7600") as client:
-    (cursor,) = db.execute("select cursor from position").fetchone() or (None,)
+    follower = client.follow(tags=["lamps"], cursor=cursor, checkpoint=True)
     while True:
-        try:
-            follow(client, cursor or reload(client))
-        except changeagent.Error as error:
-            if error.name not in ("E_TRUNCATED", "E_HISTORY"):
-                raise
-            cursor = None  # the log was trimmed past the cursor, or restored
+        end = time.monotonic() + 0.1  # apply a burst of changes in one transaction
+        while time.monotonic() < end and (event := follower.next(timeout=0.1)):
+            apply(event)
+        # The cursor is empty until all lamps have arrived, and also advances while no lamp changes.
+        if follower.cursor and (db.in_transaction or follower.cursor != cursor):
+            cursor = follower.cursor
+            db.execute("replace into position values (1, ?)", (cursor,))
+            db.commit()  # stores the lamps and the cursor, atomically

@@ -49,7 +49,8 @@ static enum ca_code refuse_zero(struct ca *ca, struct ca_result *result)
 enum ca_code ca_checkpoint_start(struct ca *ca, const struct ca_write *write,
                                  const struct ca_checkpoint_start *start, struct ca_result *result)
 {
-    const struct checkpoint_record record = {
+    struct checkpoint_record record = {
+        .exact = start->scope != NULL && strcmp(start->scope, "*") != 0,
         .scope = client_text(start->scope),
         .start = start->id,
         .after = start->after,
@@ -57,7 +58,14 @@ enum ca_code ca_checkpoint_start(struct ca *ca, const struct ca_write *write,
         .takeover_s = start->takeover_s,
         .hold_s = start->hold_s,
     };
-    return start->id > 0 ? put_record(ca, write, &record, result) : refuse_zero(ca, result);
+    if (start->id == 0)
+        return refuse_zero(ca, result);
+    enum ca_code code = put_record(ca, write, &record, result);
+    if (code == CA_OK || record.exact == 0 ||
+        strcmp(ca_last_error(ca)->name, err_name(ERR_BAD_REQUEST)) != 0)
+        return code;
+    record.exact = 0; /* the cluster is below feature level 16 */
+    return put_record(ca, NULL, &record, result);
 }
 
 enum ca_code ca_checkpoint_end(struct ca *ca, const struct ca_write *write,

@@ -37,6 +37,8 @@ static enum err request_list(struct checkpoint_loader *loader, uint32_t wait_ms)
         if (loader->request == NULL)
             return ERR_NOMEM;
         loader->request->preferred = loader->node;
+        loader->request->message.checkpoints.for_tags =
+            loader->scope == NULL && loader->tags->count > 0;
         requests_start(loader->ca, loader->request, on_list, loader);
     }
     client_poll(loader->ca, wait_ms);

@@ -65,7 +65,7 @@ export class Seat {
   #standbyMs: number | undefined;
   #standbyTs = 0n;
 
-  constructor(private readonly engine: Engine, readonly name: string) {
+  constructor(private readonly engine: Engine, readonly name: string, private readonly isCopy = false) {
     this.#node = engine.nodes[0]!;
     engine.seats.set(this.#process, this);
   }
@@ -79,7 +79,8 @@ export class Seat {
   // ---- claims ----
 
   #claim(nowMs: number): void {
-    const request = (this.#request = reportRequest({ name: this.name, process: this.#process, claim: true, resumes: this.#resumes }));
+    const request = (this.#request = reportRequest({ name: this.name, process: this.#process, claim: true, resumes: this.#resumes,
+      copy: this.isCopy }));
     this.#notices.clear();
     this.#owesRelease = true;
     request.done = () => {

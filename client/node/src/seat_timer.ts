@@ -14,8 +14,8 @@ export class SeatTimer {
   onStep: () => void = () => {};
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly client: Client, name: string) {
-    this.seat = new Seat(client.engine, name);
+  constructor(private readonly client: Client, name: string, isCopy = false) {
+    this.seat = new Seat(client.engine, name, isCopy);
     // The engine calls this in the middle of its work.
     this.seat.wake = () => void setImmediate(() => this.#timer && this.#stepAside());
   }

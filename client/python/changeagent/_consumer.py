@@ -21,7 +21,7 @@ class Consumer:
     def __init__(self, engine: Engine, stream: Stream, start: Start, work: Callable[[], object]) -> None:
         self._engine, self._stream, self._start, self._work = engine, stream, start, work
         self.wake: Callable[[], None] = lambda: None
-        self._seat = Seat(engine, start.consumer, work, lambda: self.wake())
+        self._seat = Seat(engine, start.consumer, work, lambda: self.wake(), bool(start.checkpoint))
         self._core: Union[Follower, StateFollower, None] = None
         self.undo: Union[Follower, StateFollower, None] = None
         self._error: Optional[Error] = None  # is raised when the name has been given up

@@ -6,6 +6,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "protocol/log/cursor.h"
+#include "client/private.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>
@@ -93,8 +94,10 @@ enum ca_code ca_scan(struct ca *ca, const struct ca_scan *scan, struct ca_page *
     return CA_OK;
 }
 
-enum ca_code ca_list(struct ca *ca, const struct ca_query *query, struct ca_page **out)
+enum ca_code reads_list(struct ca *ca, const struct ca_query *query,
+                        const struct ca_key_filter *keys, enum list_kind kind, struct ca_page **out)
 {
+    CHECK((kind == LIST_FOR_COPY) == (query->tag_count > 0));
     struct ca_page *page = *out = begin_page();
     uint64_t id = query->since;
     while (id < query->until && page->count < PAGE_ROWS)
