@@ -92,7 +92,7 @@ BEGIN
                 'deleted the keys, and publish.';
     ELSIF NOT changeagent.named_in(tag) <@ changeagent.named_in(key) THEN
         RAISE WARNING 'the tag % names a column that the key lacks', tag USING HINT = 'If the trigger misses a change '
-            'of that column, followers of the old tag can keep the row, even after a repair. Put it into the key too.';
+            'of that column, the old tag may get no deletion, even after a repair. Put it into the key too.';
     END IF;
 END $$;
 
@@ -116,7 +116,6 @@ DECLARE
     is_tracked boolean;
     named text[];
     summary text;
-    for_replicas text;
     problem text;
 BEGIN
     IF rel IS NULL THEN
@@ -148,7 +147,8 @@ BEGIN
     summary := format('%s has the tag %s and the columns %s', pattern, tag, array_to_string(columns, ', '))
         || concat((SELECT '; the table is also published as ' || string_agg(t.pattern, ' and ')
                    FROM changeagent.tables AS t WHERE t.rel = rel AND t.pattern <> pattern));
-    IF (earlier.key, earlier.tag, earlier.columns) = (key, tag, columns) AND earlier.broken IS NULL THEN
+    IF (earlier.key, earlier.tag, earlier.columns) = (key, tag, columns) AND earlier.broken IS NULL
+            AND NOT changeagent.has_stale_reals(pattern, rel, columns) THEN
         IF parse_ident(earlier.table_name) <> parse_ident(rel::text) THEN
             summary := summary || '; the table has a new name';
         ELSIF NOT is_tracked OR changeagent.has_tracking_trigger(pattern) THEN
@@ -161,15 +161,8 @@ BEGIN
             'outcome; otherwise they need changeagent-outbox --repair', rel) END;
     END IF;
 
-    SELECT string_agg(format('ALTER TABLE %s ENABLE ALWAYS TRIGGER %I;', rel, tgname), '') INTO for_replicas
-    FROM pg_trigger WHERE tgrelid = rel AND tgname IN (trigger, trigger || '_truncate') AND tgenabled = 'A';
-    PERFORM changeagent.drop_triggers(trigger);
-    EXECUTE format('CREATE TRIGGER %1$s AFTER INSERT OR UPDATE OR DELETE ON %2$s FOR EACH ROW EXECUTE FUNCTION %3$s;'
-                   'CREATE TRIGGER %1$s_truncate BEFORE TRUNCATE ON %2$s EXECUTE FUNCTION %3$s', trigger, rel,
-                   format('changeagent.capture(%L, %L, %L, %L, %L, %L, %L%s)', pattern, changeagent.format_of(key, named),
-                          changeagent.format_of(tag, named), named, columns, examined.primary_key, rel,
-                          CASE WHEN is_tracked THEN ', tracked' END))
-        || concat(';', for_replicas);
+    PERFORM changeagent.create_triggers(rel, ARRAY[pattern, changeagent.format_of(key, named),
+        changeagent.format_of(tag, named), named::text, columns::text, examined.primary_key::text, rel::text], is_tracked);
     -- The proof that the table was equal holds only if the triggers have seen every write since.
     INSERT INTO changeagent.published AS p VALUES (pattern, trigger, rel, key, tag, examined.primary_key, columns)
     ON CONFLICT ON CONSTRAINT published_pkey DO UPDATE SET table_name = excluded.table_name, key = key, tag = tag,
@@ -223,7 +216,8 @@ BEGIN
     IF NOT FOUND THEN
         RAISE '% cannot be repaired: %', what, (SELECT broken FROM changeagent.tables WHERE pattern = patterns[1]);
     END IF;
-    PERFORM changeagent.fix_currency() FROM changeagent.tables  -- the migration may have changed a type
+    PERFORM changeagent.refresh_reals(pattern, true) FROM unnest(patterns) AS pattern;  -- a type may have changed
+    PERFORM changeagent.fix_currency() FROM changeagent.tables
     WHERE pattern = ANY (patterns) AND 'pg_catalog.money'::pg_catalog.regtype = ANY (changeagent.types_of(rel, columns));
     RETURN format('the relay is asked to repair %s; the column repair of changeagent.tables gets its answer',
                   array_to_string(patterns, ' and '));

@@ -96,7 +96,11 @@ SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfi
     compared_at, differences, compared_history, server,
     CASE WHEN tracking = 'due' THEN 'due ' || fingerprint ELSE fingerprint END AS fingerprint,
     CASE WHEN tracking = 'due' OR asked_at IS NOT NULL AND outcome IS NULL THEN 'waiting'
-         WHEN tracking <> 'current' THEN tracking WHEN asked_at IS NOT NULL THEN outcome END AS repair,
+         WHEN tracking <> 'current' THEN tracking
+         WHEN stopped IS NULL AND changeagent.has_stale_reals(pattern, rel, columns)
+             THEN 'refused: untracked migration: its trigger does not know which columns can have fractions; call '
+                  'changeagent.publish again'
+         WHEN asked_at IS NOT NULL THEN outcome END AS repair,
     asked_at, may_delete, repairs_itself, equal_history
 FROM (TABLE changeagent.published UNION ALL SELECT (definition).* FROM changeagent.unlisted) AS p
 LEFT JOIN (SELECT trigger, (min(rel) FILTER (WHERE is_root))::regclass AS rel,

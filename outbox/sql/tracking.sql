@@ -17,10 +17,9 @@ CREATE TABLE IF NOT EXISTS changeagent.tracked (
     failed_fingerprint text
 );
 
--- The trigger of a tracked table has an eighth argument.
 CREATE OR REPLACE FUNCTION changeagent.has_tracking_trigger(name text) RETURNS boolean LANGUAGE sql STABLE AS $$
-    SELECT EXISTS (SELECT FROM changeagent.triggers AS ours JOIN pg_trigger USING (oid)
-                   WHERE trigger = changeagent.trigger_name(name) AND tgnargs > 7)
+    SELECT EXISTS (SELECT FROM changeagent.triggers
+                   WHERE trigger = changeagent.trigger_name(name) AND (changeagent.arguments_of(tgargs))[7] = 'tracked')
 $$;
 
 -- An earlier release has published or restored these tables, without noting which columns the owner hides.
@@ -158,7 +157,8 @@ BEGIN
         RETURN;  -- without the time for the view
     END IF;
     SELECT rel, fingerprint, p AS stored, m.*,
-        (wanted_key, wanted_tag, wanted_columns) <> (key, tag, columns) AS republishes INTO t
+        (wanted_key, wanted_tag, wanted_columns) <> (key, tag, columns) AS republishes,
+        changeagent.has_stale_reals(name, rel, columns) INTO t
     FROM changeagent.tracked AS p JOIN changeagent.tables USING (pattern),
         changeagent.migrated(p, key, tag, columns, rel, server || '/' || rel::oid) AS m
     WHERE pattern = name AND starts_with(fingerprint, 'due ');
@@ -168,7 +168,7 @@ BEGIN
     wanted := t.wanted;
     BEGIN
         EXECUTE format('LOCK ONLY %1$s IN ACCESS %2$s MODE; LOCK %1$s IN ACCESS %2$s MODE NOWAIT', t.rel,
-                       CASE WHEN t.republishes THEN 'EXCLUSIVE' ELSE 'SHARE' END);
+                       CASE WHEN t.republishes OR t.has_stale_reals THEN 'EXCLUSIVE' ELSE 'SHARE' END);
         IF NOT pg_try_advisory_xact_lock(1667785063, 3) THEN  -- see lock_published
             RAISE lock_not_available;
         END IF;

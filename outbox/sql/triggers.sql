@@ -43,7 +43,7 @@ CREATE OR REPLACE FUNCTION changeagent.arguments_of(stored bytea, OUT arguments 
 DECLARE
     size int;
 BEGIN
-    FOR n IN 0 .. 6 LOOP
+    FOR n IN 0 .. 9 LOOP
         size := position(decode('00', 'hex') IN stored) - 1;
         EXIT WHEN size < 0;
         arguments[n] := convert_from(substr(stored, 1, size), getdatabaseencoding());
