@@ -68,6 +68,13 @@ class Neighbor:
             self.world.gateways["operator"].json("POST", "/changes", json.dumps({"changes": changes}), headers)
         self.world.read_new_rows()
 
+    def take_key(self, key):
+        """Gives the key a value and tags of B, or deletes it under those tags."""
+        change = {"delete": True} if self.chance.random() < 0.3 else {"data": secret(self.chance), "type": 3}
+        tags = self.chance.sample(self.names, self.chance.randint(1, 3))
+        self.world.write("operator", [{"key": key, "tags": tags, **change}])
+        self.world.read_new_rows()
+
     def write_expiring(self):
         change = {"key": self.chance.choice(self.names), "tags": self.chance.sample(self.names, 2)}
         self.world.write("north", [dict(change, headers={"changeagent-ttl": "1"})])

@@ -1,5 +1,6 @@
 """One seed: rounds in which B changes its data and A sends every request to both clusters."""
 import functools
+import itertools
 import hashlib
 import json
 import random
@@ -62,8 +63,8 @@ class Play:
         for path, left, right in [one for one in found if one[0] == "code"] or found:  # the rest follows from the code
             self.report("%s: %s differs" % (where, path), "%.300r and %.300r for %.600r" % (left, right, request))
         text = re.sub(r"[\w.-]+@south\b", "", repr(replies))  # A's own rejected reports have the names that A chose
-        for own in sorted(self.own_filters, key=len, reverse=True) if "'follows'" in text else ():
-            text = text.replace(repr(own)[1:], "")
+        for own in sorted(self.own_filters, key=len, reverse=True) if "'position'" in text else ():
+            text = text.replace(repr(own)[1:], "").replace("'tags': %r" % own.split("\0")[:-1], "")
         for name in set(re.findall(names.SECRET + r"[\w-]*", text)):
             if name not in repr(request):  # also finds what B happens to have in both clusters
                 self.report("%s: shows a name of B" % where, "%s for %.600r in %s" % (
@@ -165,10 +166,24 @@ class Play:
         for access, one in zip(pair, sent):
             access.read(one, "event: live")
         self.neighbors_write()
+        self.move_key_between_tenants()
         self.operator_writes({"tags": ["south/a"], "key": "flags/2", "data": data})
         replies = [access.receive(one, data) for access, one in zip(pair, sent)]
         self.judge("%s, open copy" % pair[0].name, request, replies)
         check(all(data in repr(reply) for reply in replies), "a copy lacks the change: %r" % replies)
+
+    def move_key_between_tenants(self):
+        """A key goes from A to B and back. A gets one departure, and no tag that the key has gained or lost at B."""
+        since, key = self.worlds[0].last_id, "moved/%d" % self.count
+        self.operator_writes({"key": key, "tags": ["south/a", "common"], "data": "before"})
+        for neighbor in self.neighbors:
+            neighbor.take_key(key)
+        self.operator_writes({"key": key, "tags": ["south/a"], "data": "after"})
+        for flag, tags in itertools.product(("copy", "lost_tags"), ([], ["south/*"], ["common"])):
+            request = {"verb": "list", "since": since, "tags": tags, flag: True}
+            replies = [access.receive(access.send(request)) for access in self.accesses[0]]
+            self.judge("a moved key", request, replies)
+            check(repr(replies[0]).count("changeagent-departed") == 1, replies[0])
 
     def open_watch(self, access, world):
         cursor = world.cursor(world.last_id)
@@ -361,12 +376,14 @@ class Play:
             world.fill_segment()  # so that the trim also deletes the index
         first_id = self.worlds[0].last_id + 1
         self.share_with_a()
+        self.move_key_between_tenants()
         self.watch_while_neighbors_expire()
         self.expire_key_of_a()
         self.play_round(Neighbor.change_tables, Neighbor.hold_log)
         self.trim(first_id)
         self.probe_trimmed_tags()
         self.probe_current_values()
+        self.move_key_between_tenants()
         self.play_round(Neighbor.hold_log, Neighbor.keep_tag)
         self.ask_cached_routes()
         self.check_coverage()

@@ -114,7 +114,8 @@ def record(node, **fields):
 
 
 def begin_record(node, scope, change, after=0, by="one", takeover_s=60):
-    return record(node, scope=scope, start=change, after=after, by=by, takeover_s=takeover_s, hold_s=600)
+    return record(node, scope=scope, start=change, after=after, by=by, takeover_s=takeover_s, hold_s=600,
+                  **{} if scope == "*" else {"exact": 1})
 
 
 def end_record(node, scope, change, by="one", **more):
