@@ -16,7 +16,6 @@ import contextlib
 import functools
 import os
 import select
-import shutil
 import statistics
 import subprocess
 import sys
@@ -25,8 +24,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-import fleet_run
-from fleet_meters import PROCESSORS
+from last_release import RELEASE, Run, build_release
 from table import ROOT, harness
 from kit.changes import write
 from kit.commands import command
@@ -35,12 +33,10 @@ from kit.files import write_file
 from kit.gateway import Gateway, token_flags
 from kit.issuer import Issuer
 from kit.nodes import wait_level
-from kit.releases import OLDER, level_of, older_programs, start_with
+from kit.releases import level_of, start_with
 from kit.slow_link import SlowLink
 from kit.workers import KINDS, Workers, order
 
-RELEASE = Path(OLDER + "-optimized")
-WORKER = "build/plain/tests/cluster/worker"
 PUT_CHANGES, TOKEN_S = 1000, 10
 
 
@@ -55,21 +51,6 @@ class Row(NamedTuple):
 
 ROWS = {"nearby": Row(500000), "distant": Row(100000, rtt_ms=200), "replica": Row(500000, 200, is_at_replica=True),
         "narrow": Row(20000, kbit=500, work_ms=20), "tokens": Row(1000000, has_tokens=True)}
-
-
-class Run(fleet_run.Run):
-    def __init__(self, options: argparse.Namespace) -> None:
-        self.options, self.is_met = options, True
-
-
-def build_release() -> None:
-    """The tests build the release without optimization, so it is built again, with today's C worker."""
-    if not RELEASE.exists():
-        older_programs()
-        shutil.copytree(OLDER, RELEASE, symlinks=True, ignore=shutil.ignore_patterns("*.o", "*.a"))
-    shutil.copy(Path(ROOT, "tests/cluster/kit/worker_programs/worker.c"), RELEASE / "tests/cluster")
-    rule = "%s: %%: %%.o build/plain/libinternal.a; $(LINK) $^ $(LIBS) -o $@" % WORKER
-    subprocess.run(["make", "-s", "-j%d" % PROCESSORS, "-C", RELEASE, "--eval", rule, "all", WORKER], check=True)
 
 
 class Setup:

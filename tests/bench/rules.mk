@@ -49,6 +49,11 @@ bench-tenants: all $(addprefix $(OUT)/tests/,bench/tenants_followers bench/rival
 bench-lone: all node-library $(OUT)/tests/cluster/worker
 	@/usr/bin/python3 -B tests/bench/lone.py $(LONE)
 
+# make bench-copies  Measure what exact copies cost, beside 1.5.0. COPIES=--help lists the rows.
+.PHONY: bench-copies
+bench-copies: all
+	@/usr/bin/python3 -B tests/bench/copies.py $(COPIES)
+
 # make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
 $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 	$(LINK) $^ -lmicrohttpd -o $@
