@@ -157,7 +157,7 @@ class Play:
         self.judge(where, request, replies)
         check(all("awaited" in repr(reply) for reply in replies), "%s: the change is missing in %r" % (where, replies))
 
-    def follow_while_neighbors_write(self, pair):
+    def follow_while_neighbors_write(self, pair, moves_key):
         """A copy of A is live while B writes. It ends with a change for A."""
         request = {"method": "GET", "path": "/follow?current=true&tag=south/*", "body": "", "headers": {}}
         for access in pair:
@@ -166,9 +166,13 @@ class Play:
         for access, one in zip(pair, sent):
             access.read(one, "event: live")
         self.neighbors_write()
-        self.move_key_between_tenants()
+        if moves_key:
+            self.move_key_between_tenants()
         self.operator_writes({"tags": ["south/a"], "key": "flags/2", "data": data})
         replies = [access.receive(one, data) for access, one in zip(pair, sent)]
+        for reply in replies if moves_key else ():  # speed decides which of A's changes are followed by `live`
+            reply["/follow"] = [event for event in reply["/follow"] if event.get("event") != "live"]
+            check(repr(reply).count("changeagent-departed") == 1, reply)
         self.judge("%s, open copy" % pair[0].name, request, replies)
         check(all(data in repr(reply) for reply in replies), "a copy lacks the change: %r" % replies)
 
@@ -394,7 +398,8 @@ class Play:
             for is_stream in [False] * REPEATS + [not isinstance(pair[0], Certificate)] * REPEATS:
                 self.wait_for_change(pair, is_stream)
             if "follow" in self.routes and not isinstance(pair[0], Certificate):
-                self.follow_while_neighbors_write(pair)
+                self.follow_while_neighbors_write(pair, False)
+                self.follow_while_neighbors_write(pair, True)
         if definitions.CONSUL_ROUTES:
             ConsulPlay(self).run()
         # This round is the last, because the logs differ from then on if B's name decides about a write of A.
