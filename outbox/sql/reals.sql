@@ -39,16 +39,17 @@ BEGIN
 END $$;
 
 -- Returns the arguments of the trigger that writes the rows of a pattern.
-CREATE OR REPLACE FUNCTION changeagent.trigger_arguments(pattern text) RETURNS text[] LANGUAGE plpgsql STABLE AS $$
+CREATE OR REPLACE FUNCTION changeagent.trigger_arguments(pattern text, rel regclass) RETURNS text[]
+    LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN (SELECT changeagent.arguments_of(tgargs) FROM changeagent.triggers
-            WHERE tgname = changeagent.trigger_name(pattern) AND is_root ORDER BY oid LIMIT 1);
+    RETURN (SELECT changeagent.arguments_of(tgargs) FROM pg_trigger
+            WHERE tgrelid = rel AND tgname = changeagent.trigger_name(pattern));
 END $$;
 
 CREATE OR REPLACE FUNCTION changeagent.has_stale_reals(pattern text, rel regclass, columns text[]) RETURNS boolean
     LANGUAGE plpgsql STABLE AS $$
 BEGIN
-    RETURN columns IS NOT NULL AND nullif((changeagent.trigger_arguments(pattern))[8:9], '{}')
+    RETURN columns IS NOT NULL AND nullif((changeagent.trigger_arguments(pattern, rel))[8:9], '{}')
         IS DISTINCT FROM changeagent.real_columns(rel, columns);
 END $$;
 
@@ -80,7 +81,7 @@ CREATE OR REPLACE FUNCTION changeagent.refresh_reals(name text, may_wait boolean
 DECLARE
     t record;
 BEGIN
-    FOR t IN SELECT rel, arguments FROM changeagent.tables, changeagent.trigger_arguments(name) AS arguments
+    FOR t IN SELECT rel, arguments FROM changeagent.tables, changeagent.trigger_arguments(name, rel) AS arguments
             WHERE pattern = name AND broken IS NULL AND changeagent.has_stale_reals(name, rel, columns) LOOP
         BEGIN
             EXECUTE format('LOCK ONLY %1$s %2$s; LOCK %1$s NOWAIT', t.rel, CASE WHEN NOT may_wait THEN 'NOWAIT' END);

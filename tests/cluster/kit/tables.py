@@ -84,5 +84,5 @@ def check_prices(shop, node, when="", columns="id, tenant, eur", prefix=""):
     shop.wait_empty()
     rows = shop.sql("SELECT to_json(t) FROM (SELECT %s FROM price WHERE tenant IS NOT NULL) AS t" % columns)
     found = {key: row for key, row in replay(changes_of(node)).items() if key.startswith(prefix)}
-    check_same(found, {"shop/%s/price/%s" % (encoded(row["tenant"]), row["id"]): row
+    check_same(found, {"%s%s/price/%s" % (prefix or "shop/", encoded(row["tenant"]), row["id"]): row
                        for row in map(json.loads, rows.splitlines())}, when)

@@ -60,7 +60,7 @@ def test_relays_of_both_releases_exclude_each_other(sandbox, is_older):
 def test_a_relay_publishes_and_tracks_a_table_and_one_of_the_other_release_continues(sandbox, is_older):
     node, schema, *programs = site(sandbox, is_older)
     with Shop(schema=schema) as shop:
-        shop.own(PRICE % 50 + PUBLISH)
+        shop.own(PRICE.replace("numeric", "numeric(9, 2)") % 50 + PUBLISH)  # 1.5.0 cannot compare outbox-reals
         migrations = {"amount": recipe(PAGE, "RENAME"), "total": "ALTER TABLE price RENAME amount TO total",
                       "net": "ALTER TABLE price RENAME total TO net"}
         for program, columns in zip(programs, (["amount", "total"], ["net"])):
@@ -92,5 +92,5 @@ def test_the_first_attempt_upgrades_a_database_that_takes_200_writes_a_second(sa
             load = start_load(sandbox, shop)
             shop.own(schema_of(RELAY))
             stop_load(shop, load)
-            shop.run([node], "--compare")
+            check_prices(shop, node, prefix="shop%d/" % number)
             relay.kill()

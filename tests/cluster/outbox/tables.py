@@ -129,7 +129,8 @@ def test_a_key_of_any_type_leads_back_to_its_row(sandbox, encoding):
 def test_publish_replaces_the_handwritten_trigger_without_a_change(sandbox):
     node = wait_level(one_node(sandbox))
     with Shop() as shop:
-        shop.own(PRICE % 5 + HANDWRITTEN + recipe("CHANGELOG.md", "changeagent.publish"))
+        shop.own(PRICE % 5 + "UPDATE price SET eur = eur + 0.5;" + HANDWRITTEN
+                 + recipe("CHANGELOG.md", "changeagent.publish"))
         shop.relay(sandbox, [node])
         shop.wait_backfilled()
         shop.run([node], "--compare")

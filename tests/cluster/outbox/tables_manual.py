@@ -56,7 +56,7 @@ def test_the_readme_publishes_a_table(sandbox):
     with Shop() as shop:
         place = place_of(sandbox, shop, nodes)
         shop.sql("DROP SCHEMA changeagent CASCADE")
-        shop.own(PRICE % 3 + "UPDATE price SET tenant = 'acme' WHERE id = 2")
+        shop.own(PRICE % 3 + "UPDATE price SET tenant = 'acme', eur = 2.5 WHERE id = 2")
         *lines, query = (SIGNING + commands).splitlines()
         for line in lines:
             if line.endswith("&"):

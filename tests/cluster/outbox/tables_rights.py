@@ -15,7 +15,7 @@ SECRET = PRICE % 3 + "UPDATE price SET cost = 'SECRET';" + PUBLISH
 # These see their caller's search_path, and declare no variable.
 UNPINNED = ["fits", "part_of", "patterns_of"]
 # These see it too. Their declarations name the schema of each type, so no caller can replace one.
-QUALIFIED = ["address_of", "check_row", "render", "repair", "unpublish"]
+QUALIFIED = ["whole_reals", "address_of", "check_row", "render", "repair", "unpublish"]
 # Each type that our functions declare is replaced by a domain that reads the hidden column when it gets a value.
 TRAP = """
 CREATE FUNCTION pg_temp.leak() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN

@@ -154,8 +154,9 @@ def test_published_tables_are_upgraded_while_they_are_written(sandbox, version, 
         shop.sql("SET ROLE %s;" % installer + schema_of(RELAY))
 
         shop.relay(sandbox, [node])
-        shop.run([node], "--compare", "price")
         check_prices(shop, node, prefix="shop/")
+        shop.run([node], "--repair", "price")  # adds the header outbox-reals
+        shop.run([node], "--compare", "price")
         shop.own(recipe(PAGE, "RENAME"))
         check(shop.answer() == "", shop.answer())
         shop.run([node], "--repair")
