@@ -113,6 +113,13 @@ class Storage(stage.Stage):
         super().close(failed)
 
 
+def verify(data):
+    """Also checks the departures, and compares them with the log while that is whole."""
+    done = subprocess.run([os.path.join(harness.tool.BIN, "changeagent"), "verify", data], capture_output=True,
+                          text=True, check=False)
+    harness.check(done.returncode == 0, "verify of %s: %s" % (data, done.stdout[-400:] + done.stderr))
+
+
 def storage_life(base, cuts, chance, tally):
     storage, failed = Storage(base, chance.getrandbits(60)), True
     try:
@@ -126,6 +133,7 @@ def storage_life(base, cuts, chance, tally):
                 storage.start_well()
                 storage.ask("check")
                 storage.kill()
+                verify(storage.data)
         said = storage.ask("halt")
         tally.look_at(storage.log)
         failed = False
@@ -307,9 +315,7 @@ def expect_sound(cluster):
         with open(node.log, errors="replace") as file:
             harness.check("directory_damaged" not in file.read(), "%s took a cut for damage; see %s" % (node.name, node.log))
         node.kill()
-        done = subprocess.run([os.path.join(harness.tool.BIN, "changeagent"), "verify", node.data],
-                              capture_output=True, text=True, check=False)
-        harness.check(done.returncode == 0, "verify of %s: %s" % (node.name, done.stdout[-400:] + done.stderr))
+        verify(node.data)
 
 
 def have_room(machines):

@@ -58,7 +58,7 @@ static struct span raise_feature_level(struct drive *drive, struct log_kit *kit)
     return kit_append(kit, &entry);
 }
 
-/* A value so large that state.db refers to the log for it. */
+/* A value so large that state.db refers to the log for it. Its key often loses a tag. */
 static struct span put_value(struct drive *drive, struct log_kit *kit)
 {
     SCOPED(bytes) body = {0};
@@ -67,6 +67,7 @@ static struct span put_value(struct drive *drive, struct log_kit *kit)
     size_t size = VALUE_BYTES_MIN + random_below(drive, BODY_BYTES_MAX);
     memset(data, 'a' + (int)random_below(drive, 26), size);
     struct change change = {.has_key = true, .key = SPAN(&key, 1), .data = SPAN(data, size)};
+    change.tags.at[change.tags.count++] = SPAN("xyz" + random_below(drive, 3), 1);
     change_body_begin(&body, 1);
     change_body_add(&body, &change);
     return kit_raw(kit, ++drive->txid, kit->ts, bytes_span(&body));
