@@ -22,7 +22,9 @@ from kit.stored_state import check_contains, read_followers, read_fork, read_mar
 
 def check_state(node, record):
     api, past = node.places()["api"], record.get("past", {})
-    check_contains(read_state(api, record["writes"]), record["state"])
+    wait_level(node, LEVEL)  # which drops the checkpoints of tags, because they can have keys that have left
+    kept = [row for row in record["state"].get("checkpoints", []) if row["scope"] == "*"]
+    check_contains(read_state(api, record["writes"]), dict(record["state"], checkpoints=kept))
     check_contains(read_past(api, past), past, "past")
     if "erased_ts" in record:
         wait_for("the erasure", lambda: [row.get("erased_ts") for row in members(node)] == [record["erased_ts"]])
