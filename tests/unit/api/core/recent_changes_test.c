@@ -34,7 +34,8 @@ static int64_t sum_of(uint64_t since, uint64_t last_id, uint64_t hash_of)
     struct span rest, row, row_hash;
     struct change change;
     save_u64(hash, hash_of);
-    const struct recent_query query = {since, last_id, hash, {SPAN_TEXT("a"), true}, 3, 1000};
+    const struct recent_query query = {since, last_id, hash, {SPAN_TEXT("a"), true},
+                                       3,     1000,    false};
     if (!recent_changes_read(&recent, &query, &rows, &count))
         return -1;
     for (rest = bytes_span(&rows); wire_take(&rest, &row); sum += id, count--)
@@ -63,7 +64,7 @@ static uint64_t skipped_to(uint64_t since, uint64_t hash_of, const char *prefix)
 {
     uint8_t hash[HASH_SIZE] = {0};
     save_u64(hash, hash_of);
-    const struct recent_query query = {since, 8, hash, {SPAN_TEXT(prefix), true}, 3, 0};
+    const struct recent_query query = {since, 8, hash, {SPAN_TEXT(prefix), true}, 3, 0, false};
     return recent_changes_skip(&recent, &query);
 }
 
