@@ -30,6 +30,7 @@ from last_release import RELEASE, Run, build_release
 from table import ROOT, harness
 from kit.changes import write
 from kit.commands import command
+from kit.disks import wait_for_flush
 from kit.gateway import Gateway, read_until, send
 from kit.nodes import wait_level
 from kit.outbox import Postgres, schema_of
@@ -78,7 +79,7 @@ def overwrite(run: Run, tag_count: int) -> None:
             write(nodes[build], *map(change, random.sample(range(run.options.keys), 100)))
             count += 100
         seconds = time.monotonic() - begin
-        time.sleep(1.5)  # its last flush must not slow down the other build
+        wait_for_flush(nodes[build])  # which must not slow down the other build
         return 1e6 * seconds / count
 
     def restarted_us(build: str) -> float:
@@ -106,7 +107,9 @@ def departure(run: Run) -> None:
         for line in lines:
             line.send_multipart([b"", msgpack.packb({"verb": "list", "req": since, "since": since, "tags": ["a"],
                                                      "copy": True, "ignores_start": True, "block_ms": 20000})])
-        time.sleep(0.5)
+            line.send_multipart([b"", msgpack.packb({"verb": "head", "req": since + 1})])
+        for line in lines:  # the node has read the poll before this request
+            harness.check(msgpack.unpackb(line.recv_multipart()[-1])["verb"] == "head_is", "a poll has not waited")
         begin = time.monotonic()
         write(node, last)
         for line in lines:
