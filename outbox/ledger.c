@@ -154,9 +154,10 @@ enum err ledger_drop(struct database *database, const struct noted_put *put, con
         *count = database_rows_changed(database);
         if (*count == 0)
             return database_fail_without_effect(database, "DELETE on changeagent.outbox");
+    }
+    if (*count > 0 && error != NULL)
         TRY(database_run(database, count_dropped, 2,
                          (const char *const[]){PQcmdTuples(database->result), error}));
-    }
     return database_run(database, "COMMIT", 0, NULL);
 }
 

@@ -22,7 +22,8 @@ MUST_USE enum err ledger_record_verdict(struct database *database, const char *c
 MUST_USE enum err ledger_park(struct database *database, const struct noted_put *put,
                               const char *reason, uint64_t *count);
 
-/* Like ledger_park, for the rows of a repair, which are deleted and counted. */
+/* Like ledger_park, for the rows of a repair, which are deleted. With an `error`, they are counted.
+ */
 MUST_USE enum err ledger_drop(struct database *database, const struct noted_put *put,
                               const char *error, uint64_t *count);
 

@@ -1,11 +1,9 @@
 #include "outbox/outbox_changes.h"
 
+#include "outbox/statements.h"
 #include "protocol/tables/relay_reports.h"
 
 #include <arpa/inet.h>
-
-/* Columns of READ_ROWS. */
-enum { ID, XID, TYPE, KEY, DELETE, CTYPE, DATA, TAG_COUNT, TEXTS, IS_REPAIR };
 
 /* A binary text[] starts with a header (number of dimensions, flags, element type). The length and
  * first index of its single dimension follow, and then the size and bytes of each element. */
@@ -60,8 +58,9 @@ static void reserve(const PGresult *result, struct outbox_changes *changes)
 {
     size_t bytes = 0, count = 0;
     for (int row = 0; row < PQntuples(result); row++) {
-        size_t array = value_of(result, row, TEXTS).size;
-        bytes += array + value_of(result, row, KEY).size + value_of(result, row, CTYPE).size + 2;
+        size_t array = value_of(result, row, ROW_TEXTS).size;
+        bytes +=
+            array + value_of(result, row, ROW_KEY).size + value_of(result, row, ROW_CTYPE).size + 2;
         count += array / sizeof(uint32_t);
     }
     outbox_changes_close(changes);
@@ -69,28 +68,29 @@ static void reserve(const PGresult *result, struct outbox_changes *changes)
     changes->references = bytes_zeroed(count + 1, sizeof *changes->references);
 }
 
-void outbox_changes_read(const struct database *database, struct outbox_changes *changes)
+void outbox_changes_read(const struct database *database, const struct noted_put *put,
+                         struct outbox_changes *changes)
 {
     const PGresult *result = database->rows;
     reserve(result, changes);
     const char **references = changes->references;
-    changes->is_repair = PQntuples(result) > 0;
+    changes->is_repair = PQntuples(result) > 0 || put->order != ORDER_NONE;
     for (int row = 0; row < PQntuples(result) && row < BATCH_ROWS_MAX; row++) {
-        struct span data = value_of(result, row, DATA);
-        uint32_t tags = (uint32_t)database_number(result, row, TAG_COUNT);
-        uint32_t texts = add_texts(changes, value_of(result, row, TEXTS), references);
+        struct span data = value_of(result, row, ROW_DATA);
+        uint32_t tags = (uint32_t)database_number(result, row, ROW_TAG_COUNT);
+        uint32_t texts = add_texts(changes, value_of(result, row, ROW_TEXTS), references);
         changes->at[changes->count++] = (struct ca_change){
-            .type = database_number(result, row, TYPE),
-            .key = add_column(changes, result, row, KEY),
-            .removes = *PQgetvalue(result, row, DELETE) != 0,
-            .ctype = add_column(changes, result, row, CTYPE),
+            .type = database_number(result, row, ROW_TYPE),
+            .key = add_column(changes, result, row, ROW_KEY),
+            .removes = *PQgetvalue(result, row, ROW_DELETE) != 0,
+            .ctype = add_column(changes, result, row, ROW_CTYPE),
             .tags = references,
             .tag_count = tags,
             .headers = {references + tags, (texts - tags) / 2},
             .data = {data.data, data.size},
         };
         references += texts;
-        changes->is_repair &= *PQgetvalue(result, row, IS_REPAIR) != 0;
+        changes->is_repair &= *PQgetvalue(result, row, ROW_IS_REPAIR) != 0;
     }
 }
 

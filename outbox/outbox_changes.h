@@ -16,7 +16,8 @@ struct outbox_changes {
 
 /* Converts the rows that database_next has read into changes, whose data is borrowed from
  * database->rows. Each change gets the header `outbox-id`. */
-void outbox_changes_read(const struct database *database, struct outbox_changes *changes);
+void outbox_changes_read(const struct database *database, const struct noted_put *put,
+                         struct outbox_changes *changes);
 void outbox_changes_close(struct outbox_changes *changes);
 
 /* Returns the header `outbox-id` of a change in the log, which is empty unless a relay wrote it. */

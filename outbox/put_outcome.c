@@ -78,8 +78,11 @@ static enum put_outcome settle(struct ca *ca, struct noted_put *put,
     if (strcmp(name, "E_OUTCOME_EXPIRED") != 0)
         return PUT_OPEN;
     /* The cluster no longer remembers the outcome, so search the log. If all rows of the put have
-     * been deleted from the outbox, skip the search: there is nothing to remove or to resend. */
-    return changes->count > 0 ? search_log(ca, put, &changes->at[0], error) : PUT_REFUSED;
+     * been deleted from the outbox, skip the search: there is nothing to remove or to resend. An
+     * order has other changes each time, and the next comparison finds what is missing. */
+    return changes->count > 0 && put->order == ORDER_NONE
+               ? search_log(ca, put, &changes->at[0], error)
+               : PUT_REFUSED;
 }
 
 /* Returns true if the put is given up as soon as `reason` holds it up. Other rows would wait with a

@@ -63,12 +63,12 @@ DECLARE
         WHEN octet_length(data_bytes) > 1048576 THEN 'data_bytes_has_1_mib'
         WHEN octet_length(convert_to(data, 'UTF8')) > 1048576 THEN 'data_has_1_mib'
         WHEN data IS NOT NULL AND data_bytes IS NOT NULL THEN 'data_or_data_bytes'
-        WHEN removes AND key IS NULL THEN 'delete_needs_a_key'
+        WHEN removes AND key IS NULL AND ctype IS DISTINCT FROM 'changeagent/order' THEN 'delete_needs_a_key'
         WHEN key = '' OR octet_length(convert_to(key, 'UTF8')) > 1024 THEN 'key_has_1_to_1024_bytes'
         WHEN cardinality(tags) > 64 OR array_ndims(tags) > 1 THEN 'tags_are_64_of_256_bytes'
         WHEN type < 0 THEN 'type_is_not_negative' END;
 BEGIN
-    IF headers <> '{}' AND headers <> '{"outbox-repair": "true"}' THEN
+    IF headers <> '{}' THEN
         violated := least(violated, CASE
             WHEN headers ->> 'outbox-id' IS NOT NULL THEN 'header_outbox_id_is_reserved'
             WHEN jsonb_typeof(headers) <> 'object' THEN 'headers_are_an_object'
@@ -95,8 +95,7 @@ BEGIN
     RETURN true;
 END $$;
 
--- The relay depends on ids that are drawn one by one. A repair also depends on the order of the
--- first two columns: a transaction has its xid before it draws an id.
+-- The relay depends on ids that are drawn one by one.
 CREATE TABLE IF NOT EXISTS changeagent.outbox (
     xid        xid8 NOT NULL DEFAULT pg_current_xact_id(),
     id         bigint GENERATED ALWAYS AS IDENTITY (CACHE 1) PRIMARY KEY,
@@ -162,7 +161,7 @@ INSERT INTO changeagent.relay DEFAULT VALUES ON CONFLICT DO NOTHING;
 -- failover of the cluster may have lost the changes after that id. The operator clears it.
 ALTER TABLE changeagent.relay ADD COLUMN IF NOT EXISTS sent text, ADD COLUMN IF NOT EXISTS lost bigint;
 
--- `dropped` counts the rows of repairs that the cluster has refused, most recently with `drop_error`.
+-- `dropped` counts the orders of repairs that have failed, most recently with `drop_error`.
 -- Of several active relays, only `comparer` compares tables. `identity` is that of the database in the
 -- last report, by which the relay finds that report after the database has moved to another server.
 ALTER TABLE changeagent.relay

@@ -20,6 +20,12 @@ struct comparison {
 /* Returns true if the table is selected and has the prefix. */
 bool comparison_includes(const struct comparison *comparison, const struct published_table *table);
 
+/* Waits for the rows that are in the outbox, and sets `head`. Then visits the keys that the
+ * included tables have in the log, until `visit` returns false. */
+typedef bool comparison_visitor(struct comparison *comparison, struct published_table *table,
+                                const struct ca_row *row);
+enum err comparison_scan(struct comparison *comparison, comparison_visitor *visit);
+
 /* Sets `plan.counts` of the included tables. A table that cannot be compared gets a failure, and is
  * no longer selected. */
 void comparison_run(struct comparison *comparison);

@@ -1,7 +1,6 @@
-/* repair.h - compares published tables, and writes their differences through the outbox.
+/* repair.h - compares published tables and writes their differences, in rounds.
  *
- * It locks no row, and never overtakes a write; changeagent.resend in sql/compare.sql explains
- * why. repair_plan.h decides what is written. */
+ * repair_plan.h decides what is written, and orders.h writes it. */
 #ifndef OUTBOX_TABLES_REPAIR_H
 #define OUTBOX_TABLES_REPAIR_H
 

@@ -3,7 +3,7 @@
 #include "common/err.h"
 #include "common/text.h"
 
-enum { LARGE_CHUNK_ROWS = 1000, SMALL_CHUNK_ROWS = 32, SETBACKS_MAX = 10 };
+enum { SETBACKS_MAX = 10 };
 
 uint64_t repair_plan_differences(const struct repair_plan *plan)
 {
@@ -28,8 +28,6 @@ enum repair_step repair_plan_after_comparison(struct repair_plan *plan)
     if (plan->mode == REPAIR_ALL && plan->counts[DIFFERENCE_EXTRA] > plan->deletions_max)
         return REPAIR_STEP_GUARDED;
     if (plan->rounds == 0) {
-        /* Start small, because a quota admits any put, and lets the next ones wait for its excess.
-         */
         plan->chunk_rows = SMALL_CHUNK_ROWS;
         plan->chunk_rows_max = LARGE_CHUNK_ROWS;
     } else if (plan->setbacks_in_round == 0 || keys >= plan->keys) {

@@ -16,6 +16,13 @@ enum difference_kind {
     DIFFERENCE_KINDS
 };
 
+/* The first chunk is small, because a quota admits any put, and lets the next ones wait for its
+ * excess. */
+enum { SMALL_CHUNK_ROWS = 32, LARGE_CHUNK_ROWS = 1000 };
+
+/* The refusal of a chunk whose rows the relay could not read, for example because of a lock. */
+#define REPAIR_UNREAD "unread"
+
 enum repair_mode { REPAIR_NOTHING, REPAIR_MISSING, REPAIR_ALL };
 
 /* The caller sets the first two members, and a comparison the third. */

@@ -57,12 +57,24 @@ static bool has_state(const struct table_io *io, const char *start)
     return state != NULL && string_starts_with(state, start);
 }
 
+enum err table_io_fail_for_older_schema(struct table_io *io)
+{
+    return table_io_fail(io, ERR_CLOSED,
+                         "the schema is too old, so apply changeagent-outbox --schema",
+                         "the schema changeagent is too old for this program; upgrade it: "
+                         "changeagent-outbox --schema | psql DATABASE");
+}
+
 static enum err fail_in_database(struct table_io *io)
 {
     const char *message = PQresultErrorField(io->result, PG_DIAG_MESSAGE_PRIMARY);
     if (has_state(io, "42501"))
         return table_io_fail(io, ERR_DENIED, "the relay's role lacks a grant",
                              "%s; see the grants in docs/postgresql.md", message);
+    /* The constraint is that of an older dump, which was restored over the schema. */
+    if ((has_state(io, "42883") && strstr(message, "place_order") != NULL) ||
+        (has_state(io, "23514") && strstr(message, "delete_needs_a_key") != NULL))
+        return table_io_fail_for_older_schema(io);
     bool is_value = has_state(io, "22") || has_state(io, "54");
     return table_io_fail(io, is_value ? ERR_BAD_MESSAGE : ERR_CLOSED, "the database fails", "%s",
                          message != NULL ? message : PQerrorMessage(io->connection));

@@ -62,6 +62,9 @@ MUST_USE enum err table_io_read_head(struct table_io *io, struct cursor *head);
 /* Takes the result of a call to the cluster. After an error, the handle is closed. */
 MUST_USE enum err table_io_check(struct table_io *io, enum ca_code code);
 
+/* Fails with ERR_CLOSED, because the schema must be upgraded. */
+enum err table_io_fail_for_older_schema(struct table_io *io);
+
 /* Sets `failure`, and returns `err`. */
 MUST_USE enum err table_io_fail(struct table_io *io, enum err err, const char *cause,
                                 const char *format, ...) __attribute__((format(printf, 4, 5)));

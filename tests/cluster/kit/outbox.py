@@ -222,6 +222,31 @@ class Postgres:
         self.wait_rows("an empty outbox", WAITING, "0", database, seconds)
 
 
+class Standby(Postgres):
+    """A streaming copy of `primary`. If it is synchronous, no commit is acknowledged before it has arrived."""
+
+    def __init__(self, primary, is_synchronous=True):
+        super().__init__(*primary.settings)
+        self.primary, self.names = primary, "*" * is_synchronous
+
+    def __enter__(self):
+        self.control("pg_basebackup", "-R", "-c", "fast", "--no-sync", "-h", self.primary.dir)
+        self.start()
+        self.primary.sql("ALTER SYSTEM SET synchronous_standby_names = '%s'; SELECT pg_reload_conf()" % self.names)
+        self.primary.wait_rows("the standby", "SELECT sync_state FROM pg_stat_replication WHERE state = 'streaming'",
+                               "sync" if self.names else "async")
+        return self
+
+    def take_over(self):
+        """Kills the primary, and gives its address to the promoted copy."""
+        self.primary.control("pg_ctl", "stop", "-m", "immediate")
+        self.control("pg_ctl", "promote", "-w")
+        self.control("pg_ctl", "stop", "-m", "fast")
+        shutil.rmtree(self.primary.dir + "/data")
+        os.rename(self.dir + "/data", self.primary.dir + "/data")
+        self.primary.start()
+
+
 def start_pgbouncer(sandbox, shop):
     """Returns the connection string of a pool, with %s for its mode."""
     if not os.path.exists(PGBOUNCER):

@@ -62,7 +62,9 @@ GRANT USAGE ON SCHEMA changeagent TO app;
 USE_ALL = """
 SELECT * FROM changeagent.digests(TABLE, '', false);
 SELECT * FROM changeagent.digests(TABLE, '', true);
-SELECT changeagent.resend(TABLE, '{shop/t1/price/1}', '{NULL}', '{991}', 999, false, true);
+SELECT changeagent.expand(id, 0, NULL, true) FROM changeagent.place_order(TABLE, '{}', NULL, NULL, '', 1);
+SELECT changeagent.expand(id, 0, NULL, true)
+FROM changeagent.place_order(TABLE, '{shop/t1/price/1}', '{NULL}', false, NULL, NULL);
 SELECT changeagent.begin_comparison('shop/*/price/*'), changeagent.check_inserts();
 SELECT changeagent.end_comparison(TABLE, now(), '', 1, true);
 SELECT changeagent.repair('public.price');
@@ -117,7 +119,7 @@ def test_every_function_has_its_own_search_path(sandbox):
 def test_the_owner_gets_fixed_settings_and_only_the_rights_that_it_needs(sandbox):
     with Shop() as shop:
         shop.own("CREATE TABLE fee (id int PRIMARY KEY, amount money); SELECT changeagent.publish('fee', 'fee/{id}')")
-        for name in "capture", "digests", "resend":
+        for name in "capture", "digests", "expand":
             settings = shop.sql("SELECT lower(unnest(proconfig)) FROM pg_proc WHERE proname = '%s'" % name).split("\n")
             check({"row_security=on", "timezone=utc", "datestyle=iso", "intervalstyle=iso_8601", "extra_float_digits=1",
                    "bytea_output=hex"} <= set(settings) and "lc_monetary=" in str(settings), (name, settings))

@@ -16,13 +16,14 @@ from kit.commands import endpoints_of, execute
 from kit.files import read_text
 from kit.harness import alone_when_long, ask_until, check, has_long_form, put_map, wait_for, wait_leader
 from kit.nodes import one_node, wait_level
-from kit.outbox import PSQL, RELAY, Relay, Session, start_pgbouncer
+from kit.outbox import PSQL, RELAY, Relay, Session, Standby, start_pgbouncer
 from kit.tables import EQUAL, Shop, check_same, encoded, is_repair
 
 ROWS = 900
 PUBLISH = {"price": "SELECT changeagent.publish('price', 'shop/{id}', '{n%s}', '{tenant}/prices');",
            "item": "SELECT changeagent.publish('item', 'shop/{tenant}/item/{id}', '{n%s}');"}
 TRACK = "SELECT changeagent.track_columns('price'), changeagent.track_columns('item');"
+REPAIR = "--repair", "--delete", "2000"
 FINGERPRINTS = "SELECT fingerprint FROM changeagent.tables"
 TENANTS = "acme", "a/b", ".é %", ""
 ZONES = "UTC", "Asia/Tokyo", "America/St_Johns"
@@ -44,10 +45,12 @@ CREATE TRIGGER a AFTER INSERT OR UPDATE ON item FOR EACH ROW WHEN (new.n % 10 = 
 INSERT INTO price SELECT generate_series(0, 899), 'acme', 1;
 INSERT INTO item TABLE price;
 
--- A repair is slow between its read and its commit.
-CREATE FUNCTION linger() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.06); RETURN NULL; END';
-CREATE TRIGGER linger AFTER INSERT ON changeagent.outbox FOR EACH STATEMENT WHEN (session_user <> 'app')
-    EXECUTE FUNCTION linger();
+-- The relay is slow between its choice of an order and its look at the waiting rows.
+CREATE FUNCTION linger() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    PERFORM pg_sleep(0.03) FROM changeagent.outbox WHERE id = new.ids[1] AND key IS NULL;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER linger AFTER UPDATE OF ids ON changeagent.relay FOR EACH ROW EXECUTE FUNCTION linger();
 """
 INSERT = ("INSERT INTO {table} (id, tenant, n) VALUES ({id}, {tenant}, {n})"
           " ON CONFLICT (id) DO UPDATE SET n = {n}, tenant = {tenant}")
@@ -85,7 +88,7 @@ class Writer:
                            tenant=draw.choice(["NULL"] + ["'%s'" % tenant for tenant in TENANTS] * 3),
                            n=draw.randrange(1 << 30), pause=draw.random() / 6)
 
-    def run(self, stop):
+    def run(self, stop, failover=None):
         while not stop.is_set():
             forms = [SLOW] if self.is_slow else self.draw.choices(STATEMENTS, k=self.draw.choice((1, 1, 3)))
             end = "COMMIT" if self.draw.random() < 0.9 else "ROLLBACK"
@@ -93,6 +96,8 @@ class Writer:
             print(text.replace(";", r"\;") + ";\n\\echo :SQLSTATE\n\\if :ERROR\nROLLBACK;\n\\endif",
                   file=self.psql.stdin, flush=True)
             state = self.psql.stdout.readline().strip()
+            if not state and failover is not None and failover.is_set():
+                return
             check(state == "00000" or state in CONFLICTS, "a write has failed with %r: %s" % (state, text))
             self.commits += (state, end) == ("00000", "COMMIT")
 
@@ -102,12 +107,15 @@ class Judge:
 
     def __init__(self):
         self.since, self.repairs, self.captured, self.state, self.by_tag = 0, 0, {}, {}, {}
+        self.repair_ids = set()
 
     def take(self, change, following):
         key, tag = change["key"], (change.get("tags") or [None])[0]
         value = None if change.get("delete") else (tag, json.loads(change["data"]))
         self.state[key] = value
         if is_repair(change):
+            check(change["headers"]["outbox-id"] not in self.repair_ids, "change %d repeats an id" % change["id"])
+            self.repair_ids.add(change["headers"]["outbox-id"])
             self.repairs += 1
             changes_tag = value is None and is_repair(following) and following["key"] == key
             check(changes_tag or value == self.captured.get(key),
@@ -139,6 +147,16 @@ class Judge:
         check_same(self.state, table, "repaired")
 
 
+class LossJudge(Judge):
+    """The database has lost writes, so only the end of each key's history is known."""
+
+    def take(self, change, following):
+        self.state[change["key"]] = None if change.get("delete") else (change["tags"][0], json.loads(change["data"]))
+
+    def check(self, shop, node):
+        check_same(self.read(shop, node), self.state, "repaired")
+
+
 class TrackingJudge(Judge):
     """The trigger skips the writes that follow a migration, so only the end of each key's history is known."""
 
@@ -162,6 +180,13 @@ def damage(node, draw):
         changes.append({"key": key, "tags": [tag], **draw.choice(({"delete": True}, {"data": b"0"}))})
     wait_for("the damage",  # a node that is killed does not reply
              lambda: (put_map(node.places()["api"], {"changes": changes}, 5) or {}).get("verb") == "put_done")
+
+
+def backfill(shop, *argv):
+    """The relay copies both tables again, by ranges. A repair then overwrites the keys that it has left alone."""
+    shop.own("UPDATE changeagent.published SET backfills = true")
+    shop.wait_backfilled()
+    execute(*argv, *REPAIR, code=EQUAL)
 
 
 def migrate(migration, shop, node, draw):
@@ -203,10 +228,11 @@ def test_no_repair_overtakes_a_write(sandbox, way):
                     repair = threads.submit(migrate, migration, shop, leader, random.Random(draw.random()))
                 else:
                     damage(leader, draw)
-                    repair = threads.submit(execute, *argv, "--repair", "--delete", "1000", code=EQUAL)
+                    repair = (threads.submit(backfill, shop, *argv) if rounds % 3 == 0 else
+                              threads.submit(execute, *argv, *REPAIR, code=EQUAL))
                 concurrent.futures.wait([repair], draw.random())
-                # Behind a pool, a request would wait for the lease of a killed relay.
-                victim = leader if rounds % 4 == 0 or (is_request and way == "pooled") else draw.choice(relays)
+                # Behind a pool, the relays' own work would wait for the lease of a killed one.
+                victim = leader if rounds % 4 == 0 or (rounds % 3 != 1 and way == "pooled") else draw.choice(relays)
                 victim.kill()
                 victim.start()
                 repair.result()
@@ -222,6 +248,44 @@ def test_no_repair_overtakes_a_write(sandbox, way):
         check(shop.sql("SELECT is_called FROM changeagent.skipped_id_seq") == "f", "a write was skipped")
         sandbox.say("%d commits, and %d repairs that wrote %d rows" % (
             sum(writer.commits for writer in writers), rounds, judge.repairs))
+
+
+@has_long_form
+@alone_when_long
+def test_a_backfill_or_repair_outlasts_a_failover_of_the_database(sandbox):
+    """The last failover loses transactions that the log has, so only a repair can make the two equal."""
+    seed = int(os.environ.get("SEED") or random.randrange(1 << 31))
+    sandbox.say("SEED=%d" % seed)
+    draw, judge, node = random.Random(seed), Judge(), wait_level(one_node(sandbox))
+    with Shop("deadlock_timeout=50", "fsync=off") as shop, concurrent.futures.ThreadPoolExecutor(7) as threads:
+        shop.own("ALTER DATABASE shop RESET enable_indexscan;" + SCHEMA)
+        argv = RELAY, "--postgres", shop.relay_place(), "--endpoints", endpoints_of([node])
+        for number in range(2):
+            Relay(sandbox, shop, [node], "relay%d" % number, 10, shop.relay_place())
+        shop.wait_backfilled()
+        for left in reversed(range(sandbox.times(3, 40))):
+            with Standby(shop, is_synchronous=left > 0) as standby:
+                writers = [Writer(sandbox, shop, seed + left, number) for number in range(6)]
+                failover = threading.Event()
+                writing = [threads.submit(writer.run, failover, failover) for writer in writers]
+                try:
+                    damage(node, draw)
+                    if left == 0:
+                        standby.sql("ALTER SYSTEM RESET primary_conninfo; SELECT pg_reload_conf()")
+                    shop.own("UPDATE changeagent.published SET backfills = %s" % (left % 2 == 0))
+                    repair = threads.submit(execute, *argv, *REPAIR if left % 2 else ["--compare"])
+                    shop.wait_rows("an order", "SELECT 1 FROM changeagent.outbox WHERE key IS NULL")
+                    concurrent.futures.wait([repair], draw.random() / 3)
+                finally:
+                    failover.set()
+                standby.take_over()
+            for work in *writing, repair:
+                work.result()
+            shop.wait_backfilled()
+            execute(*argv, *REPAIR, code=EQUAL)
+            if left == 0:
+                judge = LossJudge()
+            judge.check(shop, node)
 
 
 @has_long_form
