@@ -1,5 +1,6 @@
 -- How backfills and repairs write. An order is one row of the outbox, which the relay replaces with the present state
--- of up to 1,000 rows of a table. It is a deletion without a key, which the log refuses if it is sent as it is.
+-- of up to 1,000 rows of a table. It is a deletion without a key, which the log refuses if it is sent as it is. A
+-- logical subscriber may have a schema that refuses it too, so in a database with a publication it has a harmless key.
 
 -- Orders `keys`. A key with `old_tags`, one on each line, is to be deleted under those: with `deletes` if it has no
 -- row, and otherwise if its row has another tag.
@@ -18,10 +19,10 @@ BEGIN
                        changeagent.bound_sql(t.primary_key, '>=', first)) INTO until USING count;
     END IF;
     SET LOCAL synchronous_commit = off;  -- the relay's own commit follows before anything is sent
-    INSERT INTO changeagent.outbox (delete, ctype, data, headers)
-    VALUES (true, 'changeagent/order', (ARRAY[keys] || old_tags)::text, jsonb_strip_nulls(jsonb_build_object(
-        'outbox-repair', 'true', 'pattern', name, 'expected', expected, 'deletes', deletes::text,
-        'first', first, 'until', until)))
+    INSERT INTO changeagent.outbox (key, delete, ctype, data, headers)
+    VALUES ((SELECT '.outbox-order' FROM pg_publication LIMIT 1), true, 'changeagent/order',
+        (ARRAY[keys] || old_tags)::text, jsonb_strip_nulls(jsonb_build_object('outbox-repair', 'true', 'pattern', name,
+            'expected', expected, 'deletes', deletes::text, 'first', first, 'until', until)))
     RETURNING outbox.id INTO id;
 END $$;
 
@@ -126,8 +127,8 @@ BEGIN
         untouched := untouched || ARRAY(SELECT unnest(own.data::text[]));
     END IF;
     IF continues AND rest_bound IS NOT NULL THEN
-        INSERT INTO changeagent.outbox (delete, ctype, data, headers)
-        VALUES (true, own.ctype, own.data, own.headers || jsonb_build_object('first', rest_bound));
+        INSERT INTO changeagent.outbox (key, delete, ctype, data, headers)
+        VALUES (own.key, true, own.ctype, own.data, own.headers || jsonb_build_object('first', rest_bound));
     END IF;
     RETURN QUERY SELECT nextval(ids), found.key, change.tags, change.reals, change.data
     FROM unnest(keys, all_old_tags, all_tags, all_reals, all_data) AS found (key, old_tags, tag, reals, data),

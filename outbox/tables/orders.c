@@ -2,6 +2,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "outbox/statements.h"
 #include "outbox/text_array.h"
 #include "protocol/log/change.h"
 
@@ -19,7 +20,7 @@ static const char find_unchosen_order[] =
     "' to leave the outbox; is the relay running?' END FROM changeagent.relay";
 static const char find_rest[] =
     "SELECT id FROM changeagent.outbox WHERE id > $1 "
-    "AND key IS NULL AND delete AND headers ? 'first' ORDER BY id LIMIT 1";
+    "AND ctype = '" ORDER_TYPE "' AND headers ? 'first' ORDER BY id LIMIT 1";
 static const char read_dropped[] = "SELECT dropped, drop_error FROM changeagent.relay";
 
 enum err orders_fail_refused(struct table_io *io, const struct repair_plan *plan)

@@ -3,10 +3,10 @@ import os
 
 import pytest
 from kit.commands import endpoints_of, execute
-from kit.harness import check, has_long_form
+from kit.harness import check, has_long_form, wait_for
 from kit.nodes import one_node, wait_level
 from kit.outbox import (RELAY, Postgres, Relay, check_arrived, older_relay, recipe, relay_singly, schema_of,
-                        start_pgbouncer)
+                        start_pgbouncer, wait_finding)
 from kit.outbox_upgrades import (PARK, check_takeover, leave_rows_waiting, park_and_lose_rows, reveal_loss, start_load,
                                  stop_load, stored_schema)
 from kit.releases import OLDER_LEVEL, older_node
@@ -56,26 +56,24 @@ def test_relays_of_both_releases_exclude_each_other(sandbox, is_older):
             relay.check_no_trouble()
 
 
-@each_site
-def test_a_relay_publishes_and_tracks_a_table_and_one_of_the_other_release_continues(sandbox, is_older):
-    node, schema, *programs = site(sandbox, is_older)
-    with Shop(schema=schema) as shop:
+def test_the_relay_and_then_the_schema_are_upgraded_under_a_tracked_table(sandbox):
+    """In between, a migration waits."""
+    node = wait_level(older_node(sandbox), OLDER_LEVEL)
+    with Shop(schema=schema_of(older_relay())) as shop:
         shop.own(PRICE.replace("numeric", "numeric(9, 2)") % 50 + PUBLISH)  # 1.5.0 cannot compare outbox-reals
-        migrations = {"amount": recipe(PAGE, "RENAME"), "total": "ALTER TABLE price RENAME amount TO total",
-                      "net": "ALTER TABLE price RENAME total TO net"}
-        for program, columns in zip(programs, (["amount", "total"], ["net"])):
-            relay = Relay(sandbox, shop, [node], columns[0], place=shop.relay_place(), argv=[program])
-            shop.wait_proof()
-            for column in columns:
-                shop.own(migrations[column])
-                check(shop.answer() == "", shop.answer())
-                check_prices(shop, node, columns="id, tenant, " + column)
-                shop.own("SELECT changeagent.track_columns('price')")
-                check(shop.answer() == "", shop.answer())
-            for other in programs:
-                execute(other, "--postgres", shop.relay_place(), "--endpoints", endpoints_of([node]), "--compare",
-                        code=0)
-            relay.kill()
+        older = Relay(sandbox, shop, [node], "older", place=shop.relay_place(), argv=[older_relay()])
+        shop.wait_proof()
+        shop.own(recipe(PAGE, "RENAME") + "SELECT changeagent.track_columns('price')")
+        check(shop.answer() == "", shop.answer())
+        older.kill()
+        shop.relay(sandbox, [node])
+        shop.own("ALTER TABLE price RENAME amount TO total")
+        wait_finding(node, "apply changeagent-outbox --schema")
+        wait_for("the upgrade", lambda: shop.try_sql("SET ROLE owner;" + schema_of(RELAY)).returncode == 0)
+        check(shop.answer() == "", shop.answer())
+        check_prices(shop, node, columns="id, tenant, total")
+        for program in older_relay(), RELAY:
+            execute(program, "--postgres", shop.relay_place(), "--endpoints", endpoints_of([node]), "--compare", code=0)
 
 
 @has_long_form

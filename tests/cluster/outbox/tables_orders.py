@@ -147,6 +147,7 @@ def test_an_order_whose_outcome_has_expired_is_dropped(sandbox, node, shop):
 
 
 def test_a_relay_of_the_last_release_drops_an_order_and_reports_that_it_cannot_backfill(sandbox, node, shop):
+    shop.sql("DROP PUBLICATION everything")
     shop.own(PRICE % 3 + PUBLISH + RANGE + "UPDATE price SET eur = 0.5 WHERE id = 1")
     Relay(sandbox, shop, [node], place=shop.relay_place(), argv=[older_relay()])
     wait_finding(node, "table price is not backfilled")

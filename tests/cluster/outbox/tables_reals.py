@@ -4,7 +4,7 @@ import subprocess
 
 from kit.changes import changes_of
 from kit.harness import wait_for
-from kit.outbox import PSQL, RELAY, Session, schema_of
+from kit.outbox import PSQL, RELAY, Relay, Session, older_relay, schema_of
 from kit.outbox_upgrades import stored_schema, wait_report
 from kit.shell import same
 from kit.sync_tables import Tenant
@@ -75,8 +75,10 @@ def test_the_schema_upgrades_the_triggers_that_it_can_lock(sandbox):
     tenant = Tenant(sandbox)
     with Shop(schema=stored_schema("1.5.0")) as shop:
         shop.own(TABLE + OTHERS)
-        shop.relay(sandbox, [tenant.node])
+        older = Relay(sandbox, shop, [tenant.node], "older", place=shop.relay_place(), argv=[older_relay()])
         shop.wait_proof()
+        older.kill()
+        shop.relay(sandbox, [tenant.node])
         check_file(shop, tenant, [(0, 0, 0, 0, *WANTED[4:])])
         reader = Session(sandbox, shop.place())
         reader.sql("BEGIN; TABLE busy; TABLE tracked")

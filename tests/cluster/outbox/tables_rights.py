@@ -151,7 +151,7 @@ def test_a_role_with_usage_runs_no_code_as_the_owner(sandbox, role, flags):
         said = attempt(shop, role, TRAP + CALL_ALL + USE_ALL.replace("TABLE", table) + "UPDATE price SET eur = 7;")
         check("SECRET" not in said, said[:900])
         check_nothing_forged(shop)
-        check(shop.waiting() == (3 if role == "app" else 1), "the functions have not run: " + said[-900:])
+        check(shop.waiting() == (3 if role == "app" else 2), "the functions have not run: " + said[-900:])
         check(shop.sql("SELECT repair FROM changeagent.tables") == "", "another role has asked for a repair")
 
 
@@ -296,7 +296,8 @@ def test_forced_row_level_security_stays_in_force(sandbox):
 
 def test_grant_relay_gives_the_listed_grants_to_exactly_the_named_role(sandbox):
     with Shop() as shop:
-        shop.own(GRANTS.replace('"changeagent-outbox"', "app"))
+        shop.own(GRANTS.replace('"changeagent-outbox"', "app").replace("reserve", "place_order")
+                 .replace("resend", "expand"))
         listed, public = shop.sql(HELD % "app"), shop.sql(HELD % "public")
         check(len(listed.splitlines()) == 12, listed)
         for name in "Relay", "relay", "a.b@c d", "10", "-", "PUBLIC", "current_user", 'x"; --%s\'', "ü":

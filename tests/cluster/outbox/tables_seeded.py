@@ -47,7 +47,7 @@ INSERT INTO item TABLE price;
 
 -- The relay is slow between its choice of an order and its look at the waiting rows.
 CREATE FUNCTION linger() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-    PERFORM pg_sleep(0.03) FROM changeagent.outbox WHERE id = new.ids[1] AND key IS NULL;
+    PERFORM pg_sleep(0.03) FROM changeagent.outbox WHERE id = new.ids[1] AND ctype = 'changeagent/order';
     RETURN NULL;
 END $$;
 CREATE TRIGGER linger AFTER UPDATE OF ids ON changeagent.relay FOR EACH ROW EXECUTE FUNCTION linger();
@@ -274,7 +274,7 @@ def test_a_backfill_or_repair_outlasts_a_failover_of_the_database(sandbox):
                         standby.sql("ALTER SYSTEM RESET primary_conninfo; SELECT pg_reload_conf()")
                     shop.own("UPDATE changeagent.published SET backfills = %s" % (left % 2 == 0))
                     repair = threads.submit(execute, *argv, *REPAIR if left % 2 else ["--compare"])
-                    shop.wait_rows("an order", "SELECT 1 FROM changeagent.outbox WHERE key IS NULL")
+                    shop.wait_rows("an order", "SELECT 1 FROM changeagent.outbox WHERE headers ? 'expected'")
                     concurrent.futures.wait([repair], draw.random() / 3)
                 finally:
                     failover.set()

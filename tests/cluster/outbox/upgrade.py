@@ -193,11 +193,14 @@ def test_an_earlier_dump_replaces_every_object_that_it_has(sandbox, version):
         failed = re.findall("Command was: (.*)", said)
         check(failed in ([], ["DROP SCHEMA IF EXISTS changeagent;", "CREATE SCHEMA changeagent;"]), said)
         shop.relay(sandbox, [node])
-        shop.wait_backfilled()
-        shop.own("UPDATE price SET eur = 0")
-        check_prices(shop, node)
+        shop.own("UPDATE price SET eur = 0 WHERE id > 1")
+        wait_finding(node, REMEDY)
+        check(len(changes_of(node)) == 4, "the relay does not relay")
         shop.own(schema_of(RELAY) + "ALTER TABLE price RENAME eur TO amount")
         check("renamed or dropped" in shop.answer(), "a table of the dump is tracked")
+        shop.own("ALTER TABLE price RENAME amount TO eur")
+        shop.wait_backfilled()
+        check_prices(shop, node)
 
 
 @each_version("1.4.0")
