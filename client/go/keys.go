@@ -1,6 +1,7 @@
 package changeagent
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -33,22 +34,6 @@ type Change struct {
 	Data        []byte            `json:"data_base64,omitempty"`
 }
 
-// A received change has its data in one of three fields.
-type received struct {
-	Change
-	JSON json.RawMessage `json:"data"`
-	Text string          `json:"data_text"`
-}
-
-func (r *received) change() Change {
-	if r.JSON != nil {
-		r.Data = r.JSON
-	} else if r.Text != "" {
-		r.Data = []byte(r.Text)
-	}
-	return r.Change
-}
-
 // A Result describes a write that has succeeded.
 type Result struct {
 	ID     uint64 `json:"_id"`    // of the first change
@@ -60,17 +45,21 @@ type Result struct {
 // acknowledged before the call. If the key does not exist, it returns Absent and ErrNotFound.
 func (c *Client) Get(ctx context.Context, key string) (change Change, cursor string, err error) {
 	r := request{method: "GET", path: "/value?linearizable=1&key=" + url.QueryEscape(key)}
-	var value received
 	err = c.retry(ctx, func(turn uint32) error {
 		return c.send(ctx, turn, r, func(header http.Header, body io.Reader) error {
 			cursor = header.Get("Changeagent-Cursor")
-			return decodeInto(&value)(header, body)
+			var object bytes.Buffer
+			_, err := object.ReadFrom(io.LimitReader(body, messageBytesMax))
+			if err == nil {
+				change, err = decodeChange(object.Bytes())
+			}
+			return err
 		})
 	})
 	if errors.Is(err, ErrNotFound) {
 		cursor = Absent
 	}
-	return value.change(), cursor, err
+	return change, cursor, err
 }
 
 // PrefixCursor returns a cursor for PutIfPrefix. Call it before you read the keys.
