@@ -54,6 +54,15 @@ bench-lone: all node-library $(OUT)/tests/cluster/worker
 bench-copies: all
 	@/usr/bin/python3 -B tests/bench/copies.py $(COPIES)
 
+# make bench-features  Time each feature beside 1.5.0 and a peer. FEATURES=--help lists the rows. Needs root.
+FEATURE_TOOLS := $(addprefix $(OUT)/tests/bench/libraries/,reads follow)
+$(FEATURE_TOOLS): %: %.o $(OUT)/libinternal.a
+	$(LINK) $^ $(LIBS) -o $@
+
+.PHONY: bench-features
+bench-features: all node-library $(FEATURE_TOOLS)
+	@/usr/bin/python3 -B tests/bench/features.py $(FEATURES)
+
 # make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
 $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 	$(LINK) $^ -lmicrohttpd -o $@
@@ -119,4 +128,4 @@ bench-targets: all node-library
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
 	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so large_load tenants_followers validator_server rival-load \
-	libraries/puts.o libraries/follow.o libraries/follow_nats.o)
+	libraries/puts.o libraries/follow_nats.o) $(FEATURE_TOOLS)

@@ -1,0 +1,39 @@
+// reads.go is like reads.py, with the Go package, which cannot scan.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+
+	"changeagent"
+)
+
+func cpuSeconds() float64 {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		log.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
+}
+
+func main() {
+	count, err := strconv.Atoi(os.Args[4])
+	client := changeagent.Client{URLs: os.Args[1:2]}
+	var begin time.Time
+	var before float64
+	for turn := 0; turn <= count && err == nil; turn++ {
+		if turn == 1 { // the first one connects
+			begin, before = time.Now(), cpuSeconds()
+		}
+		_, _, err = client.Get(context.Background(), os.Args[3])
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(time.Since(begin).Seconds(), cpuSeconds()-before)
+}
