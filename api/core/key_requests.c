@@ -85,12 +85,15 @@ struct refusal key_requests_scan_at(const struct node_state *state,
                                     const struct message_scan_at *scan, struct read_query *out)
 {
     *out = (struct read_query){.limit_us = scan->limit_us,
-                               .wait_for_id = max_u64(scan->id, scan->min_id)};
+                               .wait_for_id = max_u64(scan->id, scan->min_id),
+                               .outline = scan->outline,
+                               .digests = scan->digests};
     if (scan->key.size > 0 && scan->prefix.size + scan->after.size > 0)
         return REFUSED(ERR_BAD_REQUEST, "key: cannot be combined with prefix or after");
     if (scan->id > 0 && scan->time > 0)
         return REFUSED(ERR_BAD_REQUEST, "id, time: give only one of them");
     out->read.since = scan->id;
+    out->read.headers_only = scan->headers_only;
     out->read.at_time = scan->time;
     out->read.key_is_prefix = scan->key.size == 0;
     out->read.key = out->read.key_is_prefix ? scan->prefix : scan->key;

@@ -75,6 +75,8 @@ static void fill_past(struct api *api, struct pending_read *pending, struct mess
         .applied_index = api->state.applied_index,
         .is_search = is_search,
         .except = read->no_tags,
+        .outline = pending->query.outline,
+        .digests = pending->query.digests,
     };
     cpu_limits_shorten(api, pending, &out->limit_us, &out->bytes);
 }

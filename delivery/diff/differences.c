@@ -2,11 +2,13 @@
 
 #include "common/text.h"
 #include "common/utf8.h"
+#include "delivery/format/prefix_marker.h"
 #include "delivery/format/row_header.h"
+#include "delivery/format/row_lock.h"
 #include "delivery/diff/unified_diff.h"
 #include "protocol/log/change.h"
 
-enum { PAGE_ROWS = 10000 };
+enum { PAGE_ROWS = 10000, FIRST_VALUE_BYTES = 32 << 10, VALUE_BYTES_MAX = 1 << 20 };
 
 static bool has_same_tags(const struct ca_row *one, const struct ca_row *other)
 {
@@ -93,25 +95,69 @@ static enum ca_code peek_key(const struct differences *differences, struct diffe
     return side->has_asked ? CA_OK : code;
 }
 
+static bool is_last_page(const struct ca_page *page)
+{
+    struct ca_page_info info;
+    ca_page_info(page, &info);
+    return info.at_end;
+}
+
+static bool needs_page(const struct differences_side *side)
+{
+    return side->page == NULL ||
+           (side->next == ca_page_count(side->page) && !is_last_page(side->page));
+}
+
+/* The first page of a comparison is short, because the other keys may be skipped. */
 static enum ca_code peek_prefix(const struct differences *differences,
                                 struct differences_side *side)
 {
-    while (side->page == NULL || side->next == ca_page_count(side->page)) {
-        struct ca_page_info info = {.next_key = differences->after};
+    while (needs_page(side)) {
+        const char *after = differences->after != NULL ? differences->after : "";
+        struct ca_page_info info = {.next_key = after, .next_key_size = strlen(after)};
         struct ca_page *page;
         if (side->page != NULL)
             ca_page_info(side->page, &info);
-        if (info.at_end)
-            break;
         const struct ca_scan scan = {.prefix = differences->prefix,
                                      .after = info.next_key,
                                      .after_size = info.next_key_size,
-                                     .limit = PAGE_ROWS};
-        enum ca_code code = ca_scan_at(differences->ca, &scan, &side->point, &page);
+                                     .limit = differences->is_comparing && side->page == NULL
+                                                  ? CHANGED_KEYS_MAX
+                                                  : PAGE_ROWS};
+        /* If one page has needed many values, the following ones probably do too. */
+        bool needs_values = side->value_bytes == VALUE_BYTES_MAX;
+        side->value_bytes *= needs_values;
+        enum ca_code code =
+            reads_scan_at(differences->ca, &scan, needs_values ? SCAN_VALUES : differences->form,
+                          &side->point, &page);
+        if (code != CA_OK)
+            return code;
+        bytes_assign(&side->after, SPAN(info.next_key, info.next_key_size));
+        ca_page_close(side->page);
+        side->page = page;
+        side->next = 0;
+    }
+    return CA_OK;
+}
+
+static enum ca_code peek_changed(const struct differences *differences,
+                                 struct differences_side *side)
+{
+    uint32_t all = differences->changed.table.count;
+    while ((side->page == NULL || side->next == ca_page_count(side->page)) &&
+           side->changed_count < all) {
+        uint32_t slot = side->changed_count % READS_KEYS_MAX, count = 0;
+        struct span keys[READS_KEYS_MAX];
+        for (; slot == 0 && count < min_u64(READS_KEYS_MAX, all - side->changed_count); count++)
+            keys[count] = changed_keys_at(&differences->changed, side->changed_count + count);
+        enum ca_code code =
+            reads_keys_at(differences->ca, keys, count, &side->point, side->changed);
         if (code != CA_OK)
             return code;
         ca_page_close(side->page);
-        side->page = page;
+        side->page = side->changed[slot];
+        side->changed[slot] = NULL;
+        side->changed_count++;
         side->next = 0;
     }
     return CA_OK;
@@ -120,9 +166,75 @@ static enum ca_code peek_prefix(const struct differences *differences,
 enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
                               const struct ca_row **row)
 {
-    enum ca_code code = (differences->is_key ? peek_key : peek_prefix)(differences, side);
+    enum ca_code code = (differences->is_key  ? peek_key
+                         : differences->skips ? peek_changed
+                                              : peek_prefix)(differences, side);
     *row = code == CA_OK && side->page != NULL ? ca_page_row(side->page, side->next) : NULL;
     return code;
+}
+
+static const struct ca_row *find_value(struct differences_side *side, struct span key)
+{
+    const struct ca_row *row = NULL;
+    while (side->values != NULL && (row = ca_page_row(side->values, side->next_value)) != NULL &&
+           span_compare(SPAN_OF(row->key), key) < 0)
+        side->next_value++;
+    return row;
+}
+
+/* The following values may be needed too, so each read takes more of them. */
+enum ca_code differences_load(const struct differences *differences, struct differences_side *side,
+                              const struct ca_row **row)
+{
+    if (*row == NULL || (*row)->data.size == (*row)->data_size)
+        return CA_OK;
+    struct span key = SPAN_OF((*row)->key);
+    struct span after =
+        *row == ca_page_row(side->page, 0) ? bytes_span(&side->after) : SPAN_OF((*row)[-1].key);
+    if (find_value(side, key) == NULL) {
+        side->value_bytes =
+            min_u64(max_u64(2ull * side->value_bytes, FIRST_VALUE_BYTES), VALUE_BYTES_MAX);
+        const struct ca_scan scan = {.prefix = differences->prefix,
+                                     .after = after.size > 0 ? (const char *)after.data : NULL,
+                                     .after_size = after.size,
+                                     .limit = PAGE_ROWS,
+                                     .bytes = side->value_bytes};
+        ca_page_close(side->values);
+        side->next_value = 0;
+        enum ca_code code = ca_scan_at(differences->ca, &scan, &side->point, &side->values);
+        if (code == CA_OK && ca_page_count(side->values) == 0) { /* it has met only deletions */
+            ca_page_close(side->values);
+            code = reads_keys_at(differences->ca, &key, 1, &side->point, &side->values);
+        }
+        if (code != CA_OK)
+            return code;
+    }
+    *row = find_value(side, key);
+    return CA_OK;
+}
+
+static void side_close(struct differences_side *side)
+{
+    ca_page_close(side->page);
+    ca_page_close(side->values);
+    for (uint32_t i = 0; i < READS_KEYS_MAX; i++)
+        ca_page_close(side->changed[i]);
+    bytes_close(&side->after);
+    *side = (struct differences_side){.point = side->point};
+}
+
+/* From here on, reads only the keys after `after` that have changed, if they are few. */
+static void try_to_skip(struct differences *differences, struct span after)
+{
+    differences->has_tried_to_skip = true;
+    differences->skips =
+        changed_keys_find(&differences->changed, differences->ca, differences->prefix, after,
+                          &differences->from.point, &differences->to.point) &&
+        (differences->may_skip == NULL || differences->may_skip(differences));
+    if (differences->skips) {
+        side_close(&differences->from);
+        side_close(&differences->to);
+    }
 }
 
 enum ca_code differences_find_head(struct ca *ca, struct ca_point *point)
@@ -134,7 +246,8 @@ enum ca_code differences_find_head(struct ca *ca, struct ca_point *point)
     return code;
 }
 
-enum ca_code differences_next_key(struct differences *differences, struct difference *difference)
+/* Finds the rows of the next key, and does not compare them. */
+static enum ca_code pair_rows(struct differences *differences, struct difference *difference)
 {
     const struct ca_row *from, *to;
     enum ca_code code = differences_peek(differences, &differences->from, &from);
@@ -157,8 +270,31 @@ enum ca_code differences_next_key(struct differences *differences, struct differ
     *difference = (struct difference){.key = SPAN_OF(order <= 0 ? from->key : to->key),
                                       .from = order <= 0 ? from : NULL,
                                       .to = order >= 0 ? to : NULL};
-    difference->parts = differences_compare(difference->from, difference->to);
     return CA_OK;
+}
+
+enum ca_code differences_next_key(struct differences *differences, struct difference *difference)
+{
+    differences->is_comparing = true;
+    differences->form = SCAN_OUTLINE;
+    if (differences->has_unchanged_key && !differences->has_tried_to_skip && !differences->is_key &&
+        (needs_page(&differences->from) || needs_page(&differences->to)))
+        try_to_skip(differences, bytes_span(&differences->last_key));
+    enum ca_code code = pair_rows(differences, difference);
+    if (code != CA_OK)
+        return code;
+    bytes_assign(&differences->last_key, difference->key);
+    if (difference->from != NULL && difference->to != NULL &&
+        difference->from->id == difference->to->id && !prefix_marker_is_key(difference->key)) {
+        differences->has_unchanged_key |= !row_is_lock(difference->from);
+        return CA_OK;
+    }
+    code = differences_load(differences, &differences->from, &difference->from);
+    if (code == CA_OK)
+        code = differences_load(differences, &differences->to, &difference->to);
+    if (code == CA_OK)
+        difference->parts = differences_compare(difference->from, difference->to);
+    return code;
 }
 
 /* Sets `deletes_private` if a private key that sorts after `key` is deleted. The `to` side is read
@@ -170,17 +306,21 @@ static enum ca_code find_private_deletion(struct differences *differences, struc
     ahead = {.ca = differences->ca,
              .prefix = differences->prefix,
              .after = after,
+             .form = SCAN_KEYS,
              .from.point = differences->from.point,
              .to.point = differences->to.point};
     struct difference next;
     const struct ca_row *from;
     enum ca_code code = CA_OK;
     span_to_string(after, sizeof after, key);
+    if (differences->skips ||
+        (!differences->has_tried_to_skip && !is_last_page(differences->from.page)))
+        try_to_skip(&ahead, key);
     while (code == CA_OK && !differences->deletes_private &&
            (code = differences_peek(&ahead, &ahead.from, &from)) == CA_OK && from != NULL)
         if (!row_is_private(from))
             ahead.from.next++;
-        else if ((code = differences_next_key(&ahead, &next)) == CA_OK)
+        else if ((code = pair_rows(&ahead, &next)) == CA_OK)
             differences->deletes_private = next.to == NULL;
     return code;
 }
@@ -209,9 +349,10 @@ enum ca_code differences_next(struct differences *differences, struct difference
 
 void differences_close(struct differences *differences)
 {
-    ca_page_close(differences->from.page);
-    ca_page_close(differences->to.page);
-    differences->from.page = differences->to.page = NULL;
+    side_close(&differences->from);
+    side_close(&differences->to);
+    bytes_close(&differences->last_key);
+    string_table_close(&differences->changed.table);
 }
 
 /* ---- describing a difference ----------------------------------------------------------------- */

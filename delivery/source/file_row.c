@@ -1,5 +1,6 @@
 #include "delivery/source/file_row.h"
 
+#include "common/digest.h"
 #include "common/file.h"
 #include "delivery/diff/differences.h"
 #include "delivery/format/row_header.h"
@@ -113,6 +114,19 @@ bool file_row_describe(struct file_row *row, bool is_executable, bool is_private
              "its key would have %u tags, and the limit is %u; give fewer with --tag",
              row->row.tag_count, limits->tags_max);
     return false;
+}
+
+bool file_row_stands_for(struct file_row *row, const struct source_file *file,
+                         const struct ca_row *stored)
+{
+    if (stored->data.size == stored->data_size ||
+        stored->data_size != (uint64_t)file->status.st_size ||
+        !read_data(row, file, (uint32_t)stored->data_size))
+        return false;
+    row->row = *stored;
+    row->row.data = (struct ca_bytes){row->data.data, row->data.size};
+    return stored->data.size == HASH_SIZE &&
+           digest_matches(SPAN_OF(stored->data), bytes_span(&row->data));
 }
 
 void file_row_close(struct file_row *row)

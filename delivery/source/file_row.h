@@ -32,6 +32,11 @@ bool file_row_open(struct file_row *row, const struct source_file *file, bool is
 bool file_row_describe(struct file_row *row, bool is_executable, bool is_private,
                        const struct ca_row *current, const struct source_options *options,
                        const struct change_limits *limits);
+/* If `stored` has the file's digest in place of its value (SCAN_DIGESTS), makes `row` a copy of it
+ * that has the value, and returns true. */
+bool file_row_stands_for(struct file_row *row, const struct source_file *file,
+                         const struct ca_row *stored);
+
 void file_row_close(struct file_row *row);
 
 #endif

@@ -91,11 +91,10 @@ static bool cut_pieces(struct cutting *cutting)
         sha256_add(&whole, part);
         cutting->pieces =
             bytes_resize(cutting->pieces, index->part_count + 1, sizeof(struct piece));
-        cutting->pieces[index->part_count++] =
-            (struct piece){.offset = offset,
-                           .size = (uint32_t)part.size,
-                           .number = UNNUMBERED,
-                           .digest = digest_of(part, DIGEST_SIZE)};
+        cutting->pieces[index->part_count++] = (struct piece){.offset = offset,
+                                                              .size = (uint32_t)part.size,
+                                                              .number = UNNUMBERED,
+                                                              .digest = digest_of(part, HASH_SIZE)};
         offset += part.size;
     }
     sha256_end(&whole, index->sha256);
@@ -210,10 +209,12 @@ bool large_files_take_key(struct large_files *large, const struct ca_row *row)
     } else if (kind == SPLIT_KEY_INDEX) {
         file->has_index = true;
     } else {
+        struct digest digest;
+        if (row->data.size == row->data_size || !digest_set(&digest, SPAN_OF(row->data)))
+            digest = digest_of(SPAN_OF(row->data), HASH_SIZE);
         file->parts = bytes_resize(file->parts, file->part_count + 1, sizeof *file->parts);
         file->parts[file->part_count++] =
-            (struct large_part){number, digest_of(SPAN_OF(row->data), DIGEST_SIZE),
-                                row_is_private(row), row_has_ttl(row)};
+            (struct large_part){number, digest, row_is_private(row), row_has_ttl(row)};
     }
     return true;
 }

@@ -1,5 +1,6 @@
 #include "gateway/consul/kv_read.h"
 
+#include "client/private.h"
 #include "common/utf8.h"
 #include "gateway/consul/key_parts.h"
 #include "gateway/consul/query.h"
@@ -160,7 +161,9 @@ static enum ca_code read_page(struct listing *listing)
         .after = listing->position.size > 0 ? (const char *)listing->position.data : NULL,
         .after_size = listing->position.size,
         .limit = listing->rows};
-    enum ca_code code = ca_scan_at(listing->ca, &scan, listing->at, &page);
+    enum ca_code code =
+        reads_scan_at(listing->ca, &scan, listing->request->consul.keys ? SCAN_KEYS : SCAN_VALUES,
+                      listing->at, &page);
     if (code != CA_OK)
         return code;
     for (uint32_t i = 0; i < ca_page_count(page) && code == CA_OK; i++)

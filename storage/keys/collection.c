@@ -230,6 +230,16 @@ static enum err merge_next(struct merge *merge, struct bytes *key, struct bytes 
                       : ERR_NONE;
 }
 
+static enum err load_value(const struct collection_page *page, struct span *row, size_t *hashed)
+{
+    if (!page->outline && !page->headers_only)
+        return value_reader_load(page->values, row);
+    size_t size_max = max_u64(COLLECTION_OUTLINE_VALUE_BYTES,
+                              sub_or_zero(COLLECTION_OUTLINE_PAGE_BYTES, page->rows->size));
+    return value_reader_outline(page->values, page->headers_only ? 0 : size_max,
+                                page->digests ? hashed : NULL, row);
+}
+
 /* False: the page is full, and the key belongs to the next one. */
 static bool add_row(struct collection_page *page, const struct state_key *row)
 {
@@ -263,9 +273,10 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
         bool is_needed = !row.removed || row.id > skipped_deletions_to(page);
         if (page->select != NULL)
             TRY(page->select(page->owner, text, &row));
+        size_t hashed = 0;
         if (page->count < page->limit && row.id != 0)
-            TRY(value_reader_load(page->values, &row.row));
-        read += max_u64(row.row.size, stored_size);
+            TRY(load_value(page, &row.row, &hashed));
+        read += max_u64(row.row.size + hashed, stored_size);
         if (!add_row(page, &row))
             return ERR_NONE;
         if (is_needed || page->count > count)

@@ -17,6 +17,10 @@ enum {
     COLLECTION_LIMIT_PRESET = 100,
     COLLECTION_LIMIT_MAX = 10000,
     COLLECTION_BYTES_MAX = 4 << 20,
+    /* An outline has each value up to the first size, and any other while the page stays below the
+     * second, which saves a small prefix a round trip. */
+    COLLECTION_OUTLINE_VALUE_BYTES = 256,
+    COLLECTION_OUTLINE_PAGE_BYTES = 32 << 10,
     COLLECTION_LOOKED_MAX = 20000, /* keys read for one page; many of them may be deleted */
     COLLECTION_READ_MAX = 8 << 20, /* bytes of their rows, and one row more */
 };
@@ -74,6 +78,7 @@ struct collection_page {
     uint64_t limit, bytes;
     struct query_timer *timer; /* may be NULL */
     struct value_reader *values;
+    bool headers_only, outline, digests; /* as in the request scan_at */
     struct bytes *rows, *next;
     /* May be NULL. It can replace the newest row of each key; one with id 0 is left out. */
     enum err (*select)(void *owner, struct span key, struct state_key *row);

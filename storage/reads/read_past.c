@@ -166,6 +166,9 @@ static enum err read_at_point(struct past_query *query)
                                    .prefix = request->key,
                                    .limit = request->limit,
                                    .bytes = request->bytes,
+                                   .headers_only = request->headers_only,
+                                   .outline = request->outline || request->digests,
+                                   .digests = request->digests,
                                    .select = select_at_point,
                                    .owner = query};
     struct span row;

@@ -13,6 +13,7 @@ void value_reader_close(struct value_reader *reader)
 {
     bytes_close(&reader->record);
     bytes_close(&reader->row);
+    bytes_close(&reader->outline);
 }
 
 static enum err read_body(struct value_reader *reader, uint64_t index, struct span *body)
@@ -44,6 +45,32 @@ enum err value_reader_load(struct value_reader *reader, struct span *row)
     bytes_clear(&reader->row);
     change_row_encode(id, ts, hash.data, &change, &reader->row);
     *row = bytes_span(&reader->row);
+    return ERR_NONE;
+}
+
+enum err value_reader_outline(struct value_reader *reader, size_t size_max, size_t *hashed,
+                              struct span *row)
+{
+    struct change change;
+    struct span stored = *row, hash;
+    uint64_t id, ts;
+    bool is_in_log = value_ref_take(row).index != 0;
+    if (change_row_decode(*row, &id, &ts, &hash, &change) != ERR_NONE || hash.size != HASH_SIZE)
+        return ERR_CORRUPT;
+    bool is_small = change.size + change.data.size <= size_max;
+    if (is_in_log && (is_small || hashed != NULL)) {
+        *row = stored;
+        TRY(value_reader_load(reader, row));
+        return value_reader_outline(reader, size_max, hashed, row);
+    }
+    if (is_in_log || is_small)
+        return ERR_NONE;
+    bytes_clear(&reader->outline);
+    if (hashed != NULL)
+        *hashed = change.data.size;
+    (hashed != NULL ? change_row_encode_with_digest
+                    : change_row_encode_without_data)(id, ts, hash.data, &change, &reader->outline);
+    *row = bytes_span(&reader->outline);
     return ERR_NONE;
 }
 

@@ -15,7 +15,7 @@
 /* To initialize a reader, zero it and set `segments`. */
 struct value_reader {
     struct segment_set *segments;
-    struct bytes record, row;
+    struct bytes record, row, outline;
 };
 
 void value_reader_close(struct value_reader *reader);
@@ -24,6 +24,11 @@ void value_reader_close(struct value_reader *reader);
  * row. The new row is valid until the next call. Returns ERR_CORRUPT if the log entry is corrupt or
  * missing, or ERR_IO. */
 MUST_USE enum err value_reader_load(struct value_reader *reader, struct span *row);
+
+/* Like value_reader_load, but replaces a value above `size_max` with its size. Unless `hashed` is
+ * NULL, it then adds the value's digest, and sets *hashed to that size. */
+MUST_USE enum err value_reader_outline(struct value_reader *reader, size_t size_max, size_t *hashed,
+                                       struct span *row);
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
