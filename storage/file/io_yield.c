@@ -1,13 +1,15 @@
 #include "storage/file/io_yield.h"
 
+#include "common/clock.h"
 #include "common/worker.h"
+#include "storage/file/slow_delete.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/types.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
@@ -15,7 +17,7 @@ enum {
     FLUSH_BYTES = 1 << 20   /* written until it is put on the disk */
 };
 
-static _Thread_local bool is_background;
+static _Thread_local bool is_background, frees_slowly;
 static _Thread_local size_t bytes_since_yield;
 
 /* What this thread has written to a file and not yet put on the disk. */
@@ -68,6 +70,37 @@ static ssize_t write_page(int fd, const void *data, size_t size, off_t at)
     return written.bytes < FLUSH_BYTES || flush() ? done : -1;
 }
 
+/* Rests after each slice for as long as it took. The caller frees the rest. */
+static bool free_slices(int fd, off_t size, off_t end)
+{
+    for (size -= SLOW_DELETE_BYTES; size > end; size -= SLOW_DELETE_BYTES) {
+        uint64_t began_us = clock_now_us();
+        if (ftruncate(fd, size) != 0 || fsync(fd) != 0)
+            return false;
+        worker_yield();
+        usleep((useconds_t)(clock_now_us() - began_us));
+    }
+    return true;
+}
+
+/* A WAL that is emptied must lose all frames at once. After a crash, its first frames alone would
+ * bring back old versions of some pages. */
+static int truncate_file(int fd, off_t end)
+{
+    struct stat file;
+    bool is_slow =
+        frees_slowly && end > 0 && fstat(fd, &file) == 0 && file.st_size > end + SLOW_DELETE_BYTES;
+    return is_slow && !free_slices(fd, file.st_size, end) ? -1 : ftruncate(fd, end);
+}
+
+static int close_file(int fd)
+{
+    struct stat file;
+    if (frees_slowly && fstat(fd, &file) == 0 && file.st_nlink == 0)
+        (void)free_slices(fd, file.st_size, 0);
+    return close(fd);
+}
+
 void io_yield_install(void)
 {
     /* SQLite is built with one of them; setting the other one has no effect. */
@@ -77,9 +110,16 @@ void io_yield_install(void)
         return;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         vfs->xSetSystemCall(vfs, names[i], (sqlite3_syscall_ptr)write_page);
+    vfs->xSetSystemCall(vfs, "ftruncate", (sqlite3_syscall_ptr)truncate_file);
+    vfs->xSetSystemCall(vfs, "close", (sqlite3_syscall_ptr)close_file);
 }
 
 void io_yield_this_thread(void)
 {
     is_background = true;
+}
+
+void io_yield_free_slowly(bool is_slow)
+{
+    frees_slowly = is_slow;
 }

@@ -13,4 +13,8 @@ void io_yield_install(void);
 /* Makes the calling thread a background thread. */
 void io_yield_this_thread(void);
 
+/* While this is on, SQLite frees space in steps (slow_delete.h) when this thread shortens a file,
+ * or closes one that is deleted. Nobody else may be reading such a deleted file. */
+void io_yield_free_slowly(bool is_slow);
+
 #endif

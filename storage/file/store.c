@@ -388,6 +388,20 @@ enum err store_empty_wal(struct store *store)
     return checkpoint(store, SQLITE_CHECKPOINT_TRUNCATE);
 }
 
+/* The first commit after the checkpoint gives the WAL a new header, and syncs that. */
+enum err store_shorten_wal(struct store *store)
+{
+    char sql[96];
+    uint64_t version;
+    TRY(restart_wal(store));
+    TRY(store_read_number(store, "PRAGMA user_version", &version));
+    snprintf(sql, sizeof sql, "PRAGMA journal_size_limit = 0; PRAGMA user_version = %d",
+             (int)version);
+    enum err err = store_run(store, sql);
+    TRY(store_run(store, "PRAGMA journal_size_limit = -1"));
+    return err;
+}
+
 void store_keep_wal(struct store *store)
 {
     (void)sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);

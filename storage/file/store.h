@@ -102,6 +102,9 @@ MUST_USE enum err store_checkpoint(struct store *store);
 /* The same, and then truncates the WAL to nothing. */
 MUST_USE enum err store_empty_wal(struct store *store);
 
+/* The same, but one frame remains. Unlike emptying the WAL, this can free it in steps. */
+enum err store_shorten_wal(struct store *store);
+
 /* Keeps store_close from copying the WAL into the database file. */
 void store_keep_wal(struct store *store);
 

@@ -53,12 +53,14 @@ static enum err run_rewrite(struct flush_job *job)
 
 void flush_job_run(struct flush_job *job)
 {
+    io_yield_free_slowly(job->kind == FLUSH_JOB_REWRITE || job->kind == FLUSH_JOB_EMPTY_WAL);
     if (job->kind == FLUSH_JOB_REWRITE)
         job->err = run_rewrite(job);
     else if (job->kind == FLUSH_JOB_EMPTY_WAL)
         job->err = state_shrink_erase_wal(&job->state->store);
     else
         job->err = job->kind == FLUSH_JOB_FLUSH ? run_flush(job) : run_checkpoint(job);
+    io_yield_free_slowly(false);
 }
 
 static void run_and_report(struct flush_job *job)

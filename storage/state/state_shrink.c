@@ -3,6 +3,7 @@
 #include "common/file.h"
 #include "storage/file/disk_io.h"
 #include "storage/file/disk_space.h"
+#include "storage/file/slow_delete.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -129,6 +130,8 @@ enum err state_shrink_erase_wal(struct store *store)
 {
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s-wal", store->path);
+    if (disk_space_of_file(path, "") > SLOW_DELETE_BYTES)
+        TRY(store_shorten_wal(store));
     TRY(store_empty_wal(store));
     return file_sync(path) ? ERR_NONE : disk_io_refused(errno, "wal_not_synced", path);
 }

@@ -17,6 +17,8 @@ struct state_source {
     sqlite3_stmt *begin, *commit;
     bool is_reading;
     uint64_t key_reads;
+    uint64_t began_us, reads_before; /* at the start of the read transaction */
+    uint64_t slow_us;                /* when reads of keys last seemed to wait for the disk */
     /* Points to the filter in struct apply that tells which keys may be private (private_keys.h).
      * An incremental scan of state.db fills the filter. NULL once the scan has ended. */
     struct private_keys *private_keys;

@@ -107,10 +107,21 @@ static bool end_file(struct backup *backup)
     return fine;
 }
 
+/* Unwritten pages would push those of a node on this machine out of the cache, and its reads would
+ * then wait while they are written. An error counts, because Linux reports it only once. */
+static bool write_through(int fd, struct span data)
+{
+    enum { FLAGS = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE };
+    if (!file_write_all(fd, data) || (sync_file_range(fd, 0, 0, FLAGS) != 0 && errno != ENOSYS))
+        return false;
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    return true;
+}
+
 static bool take_bytes(struct backup *backup, struct span *rest)
 {
     size_t size = rest->size < backup->left ? rest->size : (size_t)backup->left;
-    if (!file_write_all(backup->fd, SPAN(rest->data, size)))
+    if (!write_through(backup->fd, SPAN(rest->data, size)))
         return failed(strerror(errno), backup->name);
     digest_add(&backup->state, SPAN(rest->data, size));
     backup->left -= size;
