@@ -1,6 +1,6 @@
 -- How backfills and repairs write. An order is one row of the outbox, which the relay replaces with the present state
--- of up to 1,000 rows of a table. It is a deletion without a key, which the log refuses if it is sent as it is. A
--- logical subscriber may have a schema that refuses it too, so in a database with a publication it has a harmless key.
+-- of some rows of a table. It is a deletion without a key, which the log refuses if it is sent as it is. A logical
+-- subscriber may have a schema that refuses it too, so in a database with a publication it has a harmless key.
 
 -- Orders `keys`. A key with `old_tags`, one on each line, is to be deleted under those: with `deletes` if it has no
 -- row, and otherwise if its row has another tag.
@@ -40,8 +40,8 @@ CREATE OR REPLACE FUNCTION changeagent.lookup_sql(t changeagent.tables, is_of_ro
 $$;
 
 -- What an order writes. A row with `old_tags` is deleted under those, and one with `data` is then written.
--- One put has at most 3 MiB of them, and the application's rows wait while they are read. So if a range is too large
--- or too slow, the last row has only the bound of the `rest`.
+-- One put has at most 1,000 of them or 3 MiB, and the application's rows wait while they are read. So if a range is
+-- too large or too slow, the last row has only the bound of the `rest`.
 CREATE OR REPLACE FUNCTION changeagent.ordered_rows(terms jsonb, lists text[], is_careful boolean)
     RETURNS TABLE (key text, old_tags text, tag text, reals text, data bytea, rest text) LANGUAGE plpgsql AS $$
 DECLARE
@@ -130,12 +130,13 @@ BEGIN
         INSERT INTO changeagent.outbox (key, delete, ctype, data, headers)
         VALUES (own.key, true, own.ctype, own.data, own.headers || jsonb_build_object('first', rest_bound));
     END IF;
-    RETURN QUERY SELECT nextval(ids), found.key, change.tags, change.reals, change.data
-    FROM unnest(keys, all_old_tags, all_tags, all_reals, all_data) AS found (key, old_tags, tag, reals, data),
-        LATERAL (VALUES (old_tags IS NOT NULL, string_to_array(old_tags, chr(10)), NULL, NULL),
-                        (found.data IS NOT NULL, ARRAY[tag], found.reals, found.data))
-            AS change (is_due, tags, reals, data)
-    WHERE is_due AND found.key IS NOT NULL AND found.key NOT IN (SELECT unnest(untouched));
+    RETURN QUERY SELECT nextval(ids), key,
+        CASE WHEN writes = 1 THEN ARRAY[tag] ELSE string_to_array(old_tags, chr(10)) END,
+        CASE WHEN writes = 1 THEN reals END, CASE WHEN writes = 1 THEN data END
+    FROM (SELECT *, generate_series(num_nulls(old_tags), num_nonnulls(data)) AS writes
+          FROM (SELECT unnest(keys) AS key, unnest(all_old_tags) AS old_tags, unnest(all_tags) AS tag,
+                       unnest(all_reals) AS reals, unnest(all_data) AS data) AS found
+          WHERE key IS NOT NULL AND key NOT IN (SELECT unnest(untouched))) AS changes;
 END $$;
 
 -- An upgrade replaces the functions with which repairs wrote each row to the outbox.
@@ -149,5 +150,6 @@ BEGIN
         EXECUTE format('GRANT EXECUTE ON FUNCTION changeagent.place_order, changeagent.expand TO %s %s',
                        held.grantee, CASE WHEN held.is_grantable THEN 'WITH GRANT OPTION' END);
     END LOOP;
-    DROP FUNCTION IF EXISTS changeagent.reserve, changeagent.resend, changeagent.lock_relays;
+    DROP FUNCTION IF EXISTS changeagent.reserve, changeagent.resend, changeagent.lock_relays,
+        changeagent.address_sql(text, text[]);
 END $$;

@@ -86,10 +86,14 @@ BEGIN
                 THEN ARRAY[format(key_format, VARIADIC parts), format(tag_format, VARIADIC parts)] END;
 END $$;
 
--- One half of address_of as an expression over `item`, for statements that read many rows.
-CREATE OR REPLACE FUNCTION changeagent.address_sql(form text, named text[]) RETURNS text LANGUAGE sql STABLE AS $$
+-- One half of address_of as an expression over `item`, for statements that read many rows. The `plain` columns need
+-- no encoding, and are taken from the array `plain`, which is faster.
+CREATE OR REPLACE FUNCTION changeagent.address_sql(form text, named text[], plain text[]) RETURNS text
+    LANGUAGE sql STABLE AS $$
     SELECT format(quote_literal(form) || '::text', VARIADIC ARRAY(
-        SELECT format(''' || changeagent.part_of(item, %L) || ''', name) FROM unnest(named) AS name))
+        SELECT format(''' || %s || ''', coalesce('plain[' || array_position(plain, name) || ']',
+                                                 format('changeagent.part_of(item, %L)', name)))
+        FROM unnest(named) AS name))
 $$;
 
 CREATE OR REPLACE FUNCTION changeagent.fits(key text, tag text, data text) RETURNS boolean LANGUAGE sql STABLE AS $$

@@ -9,6 +9,9 @@
 /* The rows of a chunk may grow before they are read, so it stays below the 3 MiB of an order. */
 enum { CHUNK_BYTES = 2 << 20, KEYS_BYTES = 256 << 10, SETBACK_PAUSE_MS = 1000 };
 
+/* The relay divides a range by itself, so it needs no quick reply until the last part. */
+enum { RANGE_ROWS_MAX = 8 * LARGE_CHUNK_ROWS, REST_PAUSE_MS = 40 };
+
 static const char order_keys[] =
     "SELECT id FROM changeagent.place_order($1, $2, $3, $4, $5, NULL, NULL)";
 static const char order_range[] =
@@ -78,7 +81,8 @@ static bool note_key(struct comparison *comparison, struct published_table *tabl
 /* Waits until the relay has chosen an order, and each order that it has made of its rest. */
 static enum err wait_for_range(struct table_io *io, uint64_t order)
 {
-    for (; order != 0; order = table_io_number(io, 0, 0)) {
+    for (uint64_t first = order; order != 0; order = table_io_number(io, 0, 0)) {
+        table_io_pause(io, order != first ? REST_PAUSE_MS : 0);
         TRY(wait_until_chosen(io, order));
         TRY(io->on_step(io, "rows written", 0, 0));
         TRY(TABLE_IO_RUN(io, find_rest, DECIMAL(order)));
@@ -97,7 +101,7 @@ static enum err copy_table(struct table_io *io, struct published_table *table)
         TRY(TABLE_IO_RUN(io, order_range, table->pattern, table->fingerprint,
                          text_array_literal(&table->keys_in_log), (const char *)first.data,
                          DECIMAL(count)));
-        count = min_u64(2 * count, LARGE_CHUNK_ROWS);
+        count = min_u64(2 * count, RANGE_ROWS_MAX);
         bytes_clear(&first);
         bytes_append_string(&first, SPAN_TEXT(table_io_text(io, 0, 1)));
         TRY(wait_for_range(io, table_io_number(io, 0, 0)));

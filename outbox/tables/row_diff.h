@@ -1,14 +1,22 @@
-/* row_diff.h - finds the keys that differ between the log and tables, in temporary SQLite files.
+/* row_diff.h - finds the keys that differ between the log and tables, in temporary files.
  *
- * Both sides are only appended, and then sorted once, so the memory does not grow with the tables.
- * After a failure, `error` is set and the results mean nothing. */
+ * Both sides are appended to a file, so the memory does not grow with the tables. Each key belongs
+ * to a group, whose sum of keyed hashes is 0 if both sides are equal. SQLite sorts only the other
+ * groups. After a failure, `error` is set and the results mean nothing. */
 #ifndef OUTBOX_TABLES_ROW_DIFF_H
 #define OUTBOX_TABLES_ROW_DIFF_H
 
 #include "common/bytes.h"
+#include "common/hash.h"
 #include "outbox/tables/repair_plan.h"
 
+#include <stdio.h>
+
 struct row_diff {
+    FILE *sightings;
+    uint64_t *sums;
+    uint8_t hash_key[HASH_KEY_SIZE];
+    struct bytes texts;
     struct sqlite3 *file;
     struct sqlite3_stmt *insert, *select;
     const char *error;
@@ -24,7 +32,7 @@ struct sighting {
     enum sighting_source source;
     uint32_t table;
     struct span key, tags; /* one tag on each line */
-    const char *digest;    /* empty for a row that cannot be published */
+    struct span digest;    /* empty for a row that cannot be published */
     uint64_t size;
 };
 

@@ -5,7 +5,7 @@ await client.head();
 const begun = performance.now(), before = process.cpuUsage();
 for (let turn = 0; turn < Number(count); turn++) {
   let size = 0;
-  for await (const change of kind === "scan" ? client.scan(key) : [await client.get(key)]) size += change.data.length;
+  for await (const change of kind === "scan" ? client.scan(key) : [await client.get({ key })]) size += change.data.length;
   if (size === 0) throw new Error("there is no data");
 }
 const { user, system } = process.cpuUsage(before);
