@@ -1,7 +1,10 @@
 /* prefetch_test.c - state.db in and out of the cache of the operating system. */
 #include "storage/state/prefetch.h"
 
+#include "common/clock.h"
+#include "protocol/wire.h"
 #include "storage/state/state_load.h"
+#include "storage/state/waiting_keys.h"
 #include "tests/kit/page_cache_kit.h"
 
 enum { KEYS = 1024, ROW_BYTES = 3000 }; /* a page each */
@@ -72,6 +75,27 @@ TEST(the_pages_of_all_keys_are_cached_afterwards)
     CHECK(state_commit(&state, &(struct apply_mark){.index = 1}, 1) == ERR_NONE);
     CHECK(store_empty_wal(&state.store) == ERR_NONE); /* no reader is left */
     state_close(&state);
+    kit_drop(&kit);
+}
+
+TEST(the_keys_of_a_lookup_are_prefetched_only_after_slow_reads)
+{
+    struct kit kit = kit_make();
+    SCOPED(state_source) source = {0};
+    SCOPED(string_table) names = {0};
+    SCOPED(bytes) keys = {0};
+    add_names(&names, KEYS);
+    for (uint32_t i = 0; i < KEYS; i++)
+        wire_pack_text(&keys, string_table_text(&names, i));
+    create_state(kit_path(&kit, "state.db"));
+    CHECK(state_open(&source.state, kit_path(&kit, "state.db")) == ERR_NONE);
+    cache_evict(source.state.store.path);
+    waiting_keys_of_lookup(&source, &(struct apply){0}, bytes_span(&keys));
+    CHECK(cached_bytes(CACHE_READ) == 0);
+    source.slow_us = clock_now_us();
+    waiting_keys_of_lookup(&source, &(struct apply){0}, bytes_span(&keys));
+    CHECK(cached_bytes(CACHE_READ) >= KEYS * KiB(4));
+    state_source_close(&source);
     kit_drop(&kit);
 }
 
