@@ -12,10 +12,11 @@ enum { CHUNK_BYTES = 2 << 20, KEYS_BYTES = 256 << 10, SETBACK_PAUSE_MS = 1000 };
 /* The relay divides a range by itself, so it needs no quick reply until the last part. */
 enum { RANGE_ROWS_MAX = 8 * LARGE_CHUNK_ROWS, REST_PAUSE_MS = 40 };
 
-static const char order_keys[] =
-    "SELECT id FROM changeagent.place_order($1, $2, $3, $4, $5, NULL, NULL)";
-static const char order_range[] =
-    "SELECT id, until FROM changeagent.place_order($1, $2, $3, NULL, NULL, $4, $5)";
+/* The relay's own commit follows before anything is sent. */
+static const char order_keys[] = "SET LOCAL synchronous_commit = off; SELECT id FROM "
+                                 "changeagent.place_order($1, $2, $3, $4, $5, NULL, NULL)";
+static const char order_range[] = "SET LOCAL synchronous_commit = off; SELECT id, until FROM "
+                                  "changeagent.place_order($1, $2, $3, NULL, NULL, $4, $5)";
 /* The next order may be placed once the relay has chosen this one. */
 static const char find_unchosen_order[] =
     "SELECT CASE WHEN $1 <> ALL (ids) AND EXISTS (SELECT FROM changeagent.outbox WHERE id = $1) "

@@ -3,7 +3,7 @@ import pytest
 from kit.changes import changes_of, deletion, keyed, write
 from kit.harness import check, wait_for
 from kit.nodes import one_node, wait_level
-from kit.outbox import RELAY, ROW, Relay, Session, older_relay, schema_of, start_pgbouncer, wait_finding
+from kit.outbox import RELAY, ROW, Relay, Session, older_relay, recipe, schema_of, start_pgbouncer, wait_finding
 from kit.outbox_upgrades import PARK, stored_schema
 from kit.tables import CANNOT_TELL, PRICE, PUBLISH, Shop, check_prices, is_repair, replay
 from kit.validators import Validator, set_validator
@@ -87,7 +87,7 @@ def test_an_order_sees_a_write_that_has_committed_below_the_scan_position(sandbo
     writer.sql("BEGIN; UPDATE price SET eur = 2 WHERE id = 1")
     seen = shop.sql("SELECT FROM pg_current_xact_id();" * is_listed + "SELECT pg_current_snapshot()")
     writer.sql("COMMIT")
-    check(shop.sql("SELECT key FROM changeagent.expand(%s, 99, '%s', true)" % (order, seen)) == "shop/t0/price/2", "")
+    check(shop.sql("SELECT key FROM changeagent.expand(%s, 99, '%s')" % (order, seen)) == "shop/t0/price/2", "")
 
 
 def test_a_repair_waits_for_no_open_transaction_and_does_not_undo_it(sandbox, node, shop):
@@ -113,14 +113,14 @@ def test_a_locked_table_stops_no_other_rows(sandbox, node, shop):
 
 def test_the_relay_holds_no_lock_on_the_table_while_it_gets_the_rows(sandbox, shop):
     shop.own(PRICE % 3 + PUBLISH)
-    Session(sandbox, shop.relay_place()).sql("BEGIN; SELECT changeagent.expand(%s, 0, NULL, true)" % shop.own(RANGE))
+    Session(sandbox, shop.relay_place()).sql("BEGIN; SELECT changeagent.expand(%s, 0, NULL)" % shop.own(RANGE))
     shop.sql("BEGIN; LOCK price NOWAIT; COMMIT")
 
 
 def test_a_backfill_whose_orders_fail_does_not_end_with_rows_missing(sandbox, node, shop):
-    shop.own(PRICE % 100 + PUBLISH + "ALTER FUNCTION changeagent.ordered_rows RENAME TO absent")
+    shop.own(PRICE % 100 + PUBLISH + "ALTER FUNCTION changeagent.expand RENAME TO absent")
     shop.relay(sandbox, [node]).wait_for("table_not_read", 6)
-    shop.own("ALTER FUNCTION changeagent.absent RENAME TO ordered_rows")
+    shop.own("ALTER FUNCTION changeagent.absent RENAME TO expand")
     shop.wait_backfilled()
     check_prices(shop, node)
 
@@ -146,6 +146,36 @@ def test_an_order_whose_outcome_has_expired_is_dropped(sandbox, node, shop):
     check(len(changes_of(node)) == 2 and "outbox_searches_log" not in relay.said(), relay.said())
 
 
+@pytest.mark.parametrize("step", ["", PUBLISH, "SELECT changeagent.unpublish('price')"], ids=["same", "hide", "gone"])
+def test_a_resent_order_corrects_the_rows_that_are_resent_before_it(sandbox, node, shop, step):
+    shop.sql(recipe("docs/outbox.md", "CREATE TABLE relayed"))
+    shop.own(PRICE % 30 + "UPDATE price SET cost = repeat('x', 300000);" + PUBLISH.replace("eur", "eur,cost"))
+    relay = shop.relay(sandbox, [node])
+    shop.wait_backfilled()
+    shop.own("UPDATE price SET cost = 'SECRET' WHERE id = 1;" + step)
+    shop.run([node], "--repair", "--delete", "30")
+    relay.kill()
+    changes = changes_of(node)
+    shop.control("pg_ctl", "stop", "-m", "fast")
+    shop.start()
+    shop.sql("UPDATE changeagent.relay SET lost = 0;" + recipe("docs/outbox.md", "WITH again"))
+    shop.relay(sandbox, [node], *NO_COMPARISON, name="again")
+    shop.wait_empty()
+    check(replay(changes_of(node)) == replay(changes), "the state differs")
+    check(step or len(changes_of(node)) <= 2 * len(changes), "a range was written several times")
+
+
+def test_row_level_security_may_hide_the_outbox_from_the_owner(sandbox, node, shop):
+    shop.sql("""ALTER ROLE "changeagent-outbox" BYPASSRLS;
+        ALTER TABLE changeagent.outbox ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+        CREATE POLICY only_insert ON changeagent.outbox FOR INSERT WITH CHECK (true)""")
+    shop.own(PRICE % 1500 + PUBLISH + FIRST_KEY + "UPDATE price SET eur = eur + 1 WHERE id = 1;" * 2)
+    shop.relay(sandbox, [node])
+    shop.wait_backfilled()
+    check_prices(shop, node)
+    check(not any(map(is_repair, changes_of(node)[:2])), "the order has overtaken a write")
+
+
 def test_a_relay_of_the_last_release_drops_an_order_and_reports_that_it_cannot_backfill(sandbox, node, shop):
     shop.sql("DROP PUBLICATION everything")
     shop.own(PRICE % 3 + PUBLISH + RANGE + "UPDATE price SET eur = 0.5 WHERE id = 1")
@@ -166,5 +196,5 @@ def test_the_relay_asks_for_the_schema_before_it_repairs_and_then_needs_no_grant
         wait_for("the upgrade", lambda: shop.try_sql("SET ROLE %s;" % installer + schema_of(RELAY)).returncode == 0)
         shop.wait_backfilled()
         check_prices(shop, node)
-        check(shop.sql("SELECT proname, proowner::regrole FROM pg_proc WHERE proname IN ('expand', 'place_order', "
-                       "'resend', 'reserve') ORDER BY 1").split() == ["expand|publisher", "place_order|publisher"], "")
+        check(shop.sql("SELECT proname, proowner::regrole FROM pg_proc WHERE proname IN ('read_order', 'place_order', "
+                       "'resend', 'reserve') ORDER BY 1").split() == ["place_order|publisher", "read_order|publisher"], "")

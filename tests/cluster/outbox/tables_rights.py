@@ -62,8 +62,8 @@ GRANT USAGE ON SCHEMA changeagent TO app;
 USE_ALL = """
 SELECT * FROM changeagent.digests(TABLE, '', false);
 SELECT * FROM changeagent.digests(TABLE, '', true);
-SELECT changeagent.expand(id, 0, NULL, true) FROM changeagent.place_order(TABLE, '{}', NULL, NULL, '', 1);
-SELECT changeagent.expand(id, 0, NULL, true)
+SELECT changeagent.expand(id, 0, NULL) FROM changeagent.place_order(TABLE, '{}', NULL, NULL, '', 1);
+SELECT changeagent.expand(id, 0, NULL)
 FROM changeagent.place_order(TABLE, '{shop/t1/price/1}', '{NULL}', false, NULL, NULL);
 SELECT changeagent.begin_comparison('shop/*/price/*'), changeagent.check_inserts();
 SELECT changeagent.end_comparison(TABLE, now(), '', 1, true);
@@ -119,7 +119,7 @@ def test_every_function_has_its_own_search_path(sandbox):
 def test_the_owner_gets_fixed_settings_and_only_the_rights_that_it_needs(sandbox):
     with Shop() as shop:
         shop.own("CREATE TABLE fee (id int PRIMARY KEY, amount money); SELECT changeagent.publish('fee', 'fee/{id}')")
-        for name in "capture", "digests", "expand":
+        for name in "capture", "digests", "read_order":
             settings = shop.sql("SELECT lower(unnest(proconfig)) FROM pg_proc WHERE proname = '%s'" % name).split("\n")
             check({"row_security=on", "timezone=utc", "datestyle=iso", "intervalstyle=iso_8601", "extra_float_digits=1",
                    "bytea_output=hex"} <= set(settings) and "lc_monetary=" in str(settings), (name, settings))
@@ -297,7 +297,7 @@ def test_forced_row_level_security_stays_in_force(sandbox):
 def test_grant_relay_gives_the_listed_grants_to_exactly_the_named_role(sandbox):
     with Shop() as shop:
         shop.own(GRANTS.replace('"changeagent-outbox"', "app").replace("reserve", "place_order")
-                 .replace("resend", "expand"))
+                 .replace("resend", "read_order"))
         listed, public = shop.sql(HELD % "app"), shop.sql(HELD % "public")
         check(len(listed.splitlines()) == 12, listed)
         for name in "Relay", "relay", "a.b@c d", "10", "-", "PUBLIC", "current_user", 'x"; --%s\'', "ü":

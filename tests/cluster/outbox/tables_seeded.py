@@ -274,7 +274,7 @@ def test_a_backfill_or_repair_outlasts_a_failover_of_the_database(sandbox):
                         standby.sql("ALTER SYSTEM RESET primary_conninfo; SELECT pg_reload_conf()")
                     shop.own("UPDATE changeagent.published SET backfills = %s" % (left % 2 == 0))
                     repair = threads.submit(execute, *argv, *REPAIR if left % 2 else ["--compare"])
-                    shop.wait_rows("an order", "SELECT 1 FROM changeagent.outbox WHERE headers ? 'expected'")
+                    shop.wait_rows("an order", "SELECT 1 FROM changeagent.outbox WHERE headers ? 'pattern'")
                     concurrent.futures.wait([repair], draw.random() / 3)
                 finally:
                     failover.set()
