@@ -87,9 +87,13 @@ struct refusal key_requests_scan_at(const struct node_state *state,
     *out = (struct read_query){.limit_us = scan->limit_us,
                                .wait_for_id = max_u64(scan->id, scan->min_id),
                                .outline = scan->outline,
-                               .digests = scan->digests};
+                               .digests = scan->digests,
+                               .listed = scan->keys,
+                               .suffix = scan->suffix};
     if (scan->key.size > 0 && scan->prefix.size + scan->after.size > 0)
         return REFUSED(ERR_BAD_REQUEST, "key: cannot be combined with prefix or after");
+    if ((scan->key.size > 0) + (scan->keys.size > 0) + (scan->suffix.size > 0) > 1)
+        return REFUSED(ERR_BAD_REQUEST, "key, keys, suffix: give only one of them");
     if (scan->id > 0 && scan->time > 0)
         return REFUSED(ERR_BAD_REQUEST, "id, time: give only one of them");
     out->read.since = scan->id;

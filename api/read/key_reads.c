@@ -77,6 +77,8 @@ static void fill_past(struct api *api, struct pending_read *pending, struct mess
         .except = read->no_tags,
         .outline = pending->query.outline,
         .digests = pending->query.digests,
+        .keys = pending->query.listed,
+        .suffix = pending->query.suffix,
     };
     cpu_limits_shorten(api, pending, &out->limit_us, &out->bytes);
 }

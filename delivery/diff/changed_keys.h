@@ -1,28 +1,30 @@
-/* changed_keys.h - finds in the log the keys that have changed between two points, if they are few.
- */
+/* changed_keys.h - the keys that a comparison has to read, if they are few. */
 #ifndef DELIVERY_DIFF_CHANGED_KEYS_H
 #define DELIVERY_DIFF_CHANGED_KEYS_H
 
 #include "client/changeagent.h"
 #include "common/string_table.h"
 
-/* Above this, reading each key costs more round trips than a scan of most prefixes. */
-enum { CHANGED_KEYS_MAX = 256 };
-
+/* A set of keys that fits into one request. Zeroed, it is empty. */
 struct changed_keys {
     struct string_table table;
-    uint32_t order[CHANGED_KEYS_MAX];
+    struct bytes array; /* see changed_keys_array */
 };
 
-/* Finds those under `prefix` that sort after `after`. Both points need an id and a history. Returns
- * false if the changes are too many, or cannot be read. */
-bool changed_keys_find(struct changed_keys *keys, struct ca *ca, const char *prefix,
-                       struct span after, const struct ca_point *one, const struct ca_point *other);
+void changed_keys_close(struct changed_keys *keys);
 
-/* Returns the key at this position in the order of the keys. */
-static inline struct span changed_keys_at(const struct changed_keys *keys, uint32_t position)
-{
-    return string_table_text(&keys->table, keys->order[position]);
-}
+/* Returns false if the set has no room for the key. So do the next two, also after any error. */
+bool changed_keys_add(struct changed_keys *keys, struct span key);
+
+/* Adds the keys under `prefix` that have changed between two points with an id and a history. */
+bool changed_keys_add_from_log(struct changed_keys *keys, struct ca *ca, const char *prefix,
+                               const struct ca_point *one, const struct ca_point *other);
+
+/* Adds the markers (prefix_marker.h) that are under `prefix` at a point, and still exist. */
+bool changed_keys_add_markers(struct changed_keys *keys, struct ca *ca, const char *prefix,
+                              struct ca_point point);
+
+/* Returns the set as a msgpack array, which is valid until the next call. */
+struct ca_bytes changed_keys_array(struct changed_keys *keys);
 
 #endif

@@ -8,7 +8,7 @@
 #include "delivery/diff/unified_diff.h"
 #include "protocol/log/change.h"
 
-enum { PAGE_ROWS = 10000, FIRST_VALUE_BYTES = 32 << 10, VALUE_BYTES_MAX = 1 << 20 };
+enum { PAGE_ROWS = 10000, FIRST_PAGE_BYTES = 64 << 10, LOAD_BYTES = 4 << 20 };
 
 static bool has_same_tags(const struct ca_row *one, const struct ca_row *other)
 {
@@ -102,77 +102,64 @@ static bool is_last_page(const struct ca_page *page)
     return info.at_end;
 }
 
-static bool needs_page(const struct differences_side *side)
+/* Replaces `*page` with the one that follows it, or with the first one. */
+static enum ca_code read_page(const struct differences *differences, struct scan_choice choice,
+                              uint32_t bytes, struct ca_point *point, struct ca_page **page)
 {
-    return side->page == NULL ||
-           (side->next == ca_page_count(side->page) && !is_last_page(side->page));
+    struct ca_page_info info = {.next_key = differences->after};
+    struct ca_page *next;
+    if (*page != NULL)
+        ca_page_info(*page, &info);
+    const struct ca_scan scan = {.prefix = differences->prefix,
+                                 .after = info.next_key,
+                                 .after_size = info.next_key_size,
+                                 .limit = PAGE_ROWS,
+                                 .bytes = bytes};
+    enum ca_code code = reads_scan_at(differences->ca, &scan, choice, point, &next);
+    if (code == CA_OK) {
+        ca_page_close(*page);
+        *page = next;
+    }
+    return code;
 }
 
-/* The first page of a comparison is short, because the other keys may be skipped. */
 static enum ca_code peek_prefix(const struct differences *differences,
                                 struct differences_side *side)
 {
-    while (needs_page(side)) {
-        const char *after = differences->after != NULL ? differences->after : "";
-        struct ca_page_info info = {.next_key = after, .next_key_size = strlen(after)};
-        struct ca_page *page;
-        if (side->page != NULL)
-            ca_page_info(side->page, &info);
-        const struct ca_scan scan = {.prefix = differences->prefix,
-                                     .after = info.next_key,
-                                     .after_size = info.next_key_size,
-                                     .limit = differences->is_comparing && side->page == NULL
-                                                  ? CHANGED_KEYS_MAX
-                                                  : PAGE_ROWS};
-        /* If one page has needed many values, the following ones probably do too. */
-        bool needs_values = side->value_bytes == VALUE_BYTES_MAX;
-        side->value_bytes *= needs_values;
-        enum ca_code code =
-            reads_scan_at(differences->ca, &scan, needs_values ? SCAN_VALUES : differences->form,
-                          &side->point, &page);
+    struct changed_keys *only = differences->only;
+    for (;;) {
+        const struct ca_row *row = side->page != NULL ? ca_page_row(side->page, side->next) : NULL;
+        if (row != NULL && only != NULL &&
+            string_table_find(&only->table, SPAN_OF(row->key)) == STRING_TABLE_NONE) {
+            side->next++;
+            continue;
+        }
+        if (row != NULL || (side->page != NULL && is_last_page(side->page)))
+            return CA_OK;
+        const struct scan_choice choice = {.form = differences->form,
+                                           .keys = only != NULL ? changed_keys_array(only)
+                                                                : (struct ca_bytes){0}};
+        enum ca_code code = read_page(differences, choice, 0, &side->point, &side->page);
         if (code != CA_OK)
             return code;
-        bytes_assign(&side->after, SPAN(info.next_key, info.next_key_size));
-        ca_page_close(side->page);
-        side->page = page;
         side->next = 0;
     }
-    return CA_OK;
-}
-
-static enum ca_code peek_changed(const struct differences *differences,
-                                 struct differences_side *side)
-{
-    uint32_t all = differences->changed.table.count;
-    while ((side->page == NULL || side->next == ca_page_count(side->page)) &&
-           side->changed_count < all) {
-        uint32_t slot = side->changed_count % READS_KEYS_MAX, count = 0;
-        struct span keys[READS_KEYS_MAX];
-        for (; slot == 0 && count < min_u64(READS_KEYS_MAX, all - side->changed_count); count++)
-            keys[count] = changed_keys_at(&differences->changed, side->changed_count + count);
-        enum ca_code code =
-            reads_keys_at(differences->ca, keys, count, &side->point, side->changed);
-        if (code != CA_OK)
-            return code;
-        ca_page_close(side->page);
-        side->page = side->changed[slot];
-        side->changed[slot] = NULL;
-        side->changed_count++;
-        side->next = 0;
-    }
-    return CA_OK;
 }
 
 enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
                               const struct ca_row **row)
 {
-    enum ca_code code = (differences->is_key  ? peek_key
-                         : differences->skips ? peek_changed
-                                              : peek_prefix)(differences, side);
+    enum ca_code code = (differences->is_key ? peek_key : peek_prefix)(differences, side);
     *row = code == CA_OK && side->page != NULL ? ca_page_row(side->page, side->next) : NULL;
     return code;
 }
 
+static bool lacks_value(const struct ca_row *row)
+{
+    return row != NULL && row->data.size < row->data_size;
+}
+
+/* Returns the first row from `key` on in the page of values, or NULL. */
 static const struct ca_row *find_value(struct differences_side *side, struct span key)
 {
     const struct ca_row *row = NULL;
@@ -182,59 +169,38 @@ static const struct ca_row *find_value(struct differences_side *side, struct spa
     return row;
 }
 
-/* The following values may be needed too, so each read takes more of them. */
-enum ca_code differences_load(const struct differences *differences, struct differences_side *side,
-                              const struct ca_row **row)
+enum ca_code differences_load(struct differences *differences,
+                              bool (*is_needed)(const void *owner, const struct ca_row *row),
+                              const void *owner, const struct ca_row **row)
 {
-    if (*row == NULL || (*row)->data.size == (*row)->data_size)
+    struct differences_side *side = &differences->from;
+    if (!lacks_value(*row))
         return CA_OK;
     struct span key = SPAN_OF((*row)->key);
-    struct span after =
-        *row == ca_page_row(side->page, 0) ? bytes_span(&side->after) : SPAN_OF((*row)[-1].key);
-    if (find_value(side, key) == NULL) {
-        side->value_bytes =
-            min_u64(max_u64(2ull * side->value_bytes, FIRST_VALUE_BYTES), VALUE_BYTES_MAX);
-        const struct ca_scan scan = {.prefix = differences->prefix,
-                                     .after = after.size > 0 ? (const char *)after.data : NULL,
-                                     .after_size = after.size,
-                                     .limit = PAGE_ROWS,
-                                     .bytes = side->value_bytes};
-        ca_page_close(side->values);
-        side->next_value = 0;
-        enum ca_code code = ca_scan_at(differences->ca, &scan, &side->point, &side->values);
-        if (code == CA_OK && ca_page_count(side->values) == 0) { /* it has met only deletions */
-            ca_page_close(side->values);
-            code = reads_keys_at(differences->ca, &key, 1, &side->point, &side->values);
-        }
-        if (code != CA_OK)
-            return code;
+    const struct ca_row *found = find_value(side, key);
+    if (found != NULL && span_equal(SPAN_OF(found->key), key)) {
+        *row = found;
+        return CA_OK;
     }
-    *row = find_value(side, key);
-    return CA_OK;
-}
-
-static void side_close(struct differences_side *side)
-{
-    ca_page_close(side->page);
+    SCOPED(changed_keys) keys = {0};
+    uint64_t bytes = 0;
+    for (uint32_t slot = side->next; slot < ca_page_count(side->page) && bytes < LOAD_BYTES;
+         slot++) {
+        const struct ca_row *later = ca_page_row(side->page, slot);
+        if (later != *row && !(is_needed != NULL && lacks_value(later) && is_needed(owner, later)))
+            continue;
+        bytes += changed_keys_add(&keys, SPAN_OF(later->key)) ? later->data_size : LOAD_BYTES;
+    }
+    const struct scan_choice choice = {.keys = changed_keys_array(&keys)};
+    enum ca_code code;
     ca_page_close(side->values);
-    for (uint32_t i = 0; i < READS_KEYS_MAX; i++)
-        ca_page_close(side->changed[i]);
-    bytes_close(&side->after);
-    *side = (struct differences_side){.point = side->point};
-}
-
-/* From here on, reads only the keys after `after` that have changed, if they are few. */
-static void try_to_skip(struct differences *differences, struct span after)
-{
-    differences->has_tried_to_skip = true;
-    differences->skips =
-        changed_keys_find(&differences->changed, differences->ca, differences->prefix, after,
-                          &differences->from.point, &differences->to.point) &&
-        (differences->may_skip == NULL || differences->may_skip(differences));
-    if (differences->skips) {
-        side_close(&differences->from);
-        side_close(&differences->to);
-    }
+    side->values = NULL;
+    do {
+        side->next_value = 0;
+        code = read_page(differences, choice, LOAD_BYTES, &side->point, &side->values);
+    } while (code == CA_OK && (*row = find_value(side, key)) == NULL &&
+             !is_last_page(side->values));
+    return code;
 }
 
 enum ca_code differences_find_head(struct ca *ca, struct ca_point *point)
@@ -246,6 +212,14 @@ enum ca_code differences_find_head(struct ca *ca, struct ca_point *point)
     return code;
 }
 
+/* Requires the same history id (the lineage of the log) for both points, so that a restore from a
+ * backup between the two reads is detected. */
+static void share_history(struct differences *differences)
+{
+    memcpy(differences->to.point.history, differences->from.point.history,
+           sizeof differences->to.point.history);
+}
+
 /* Finds the rows of the next key, and does not compare them. */
 static enum ca_code pair_rows(struct differences *differences, struct difference *difference)
 {
@@ -253,10 +227,7 @@ static enum ca_code pair_rows(struct differences *differences, struct difference
     enum ca_code code = differences_peek(differences, &differences->from, &from);
     if (code != CA_OK)
         return code;
-    /* Require the same history id (the lineage of the log) for both points, so that a restore from
-     * a backup between the two reads is detected. */
-    memcpy(differences->to.point.history, differences->from.point.history,
-           sizeof differences->to.point.history);
+    share_history(differences);
     code = differences_peek(differences, &differences->to, &to);
     if (code != CA_OK)
         return code;
@@ -273,26 +244,74 @@ static enum ca_code pair_rows(struct differences *differences, struct difference
     return CA_OK;
 }
 
+static bool is_unchanged(const struct difference *pair)
+{
+    return pair->from != NULL && pair->to != NULL && pair->from->id == pair->to->id;
+}
+
+static bool has_row_or_ends(const struct differences_side *side)
+{
+    return side->next < ca_page_count(side->page) || is_last_page(side->page);
+}
+
+/* Adds the keys of the first pages that have changed or are markers. Returns false if they are too
+ * many, or if only later pages can decide `has_unchanged_key`. */
+static bool choose_from_first_pages(struct differences *differences, bool is_whole,
+                                    bool *lacks_values)
+{
+    bool has_room = true;
+    struct difference pair;
+    while (has_row_or_ends(&differences->from) && has_row_or_ends(&differences->to) &&
+           pair_rows(differences, &pair) == CA_OK) {
+        if (is_unchanged(&pair) && !prefix_marker_is_key(pair.key)) {
+            differences->has_unchanged_key |= !row_is_lock(pair.from);
+            continue;
+        }
+        *lacks_values |= lacks_value(pair.from) || lacks_value(pair.to);
+        has_room = has_room && changed_keys_add(&differences->own, pair.key);
+    }
+    return has_room && (differences->has_unchanged_key || is_whole);
+}
+
+/* Reads a short outline of both states. If that is not enough for the comparison, starts again, and
+ * reads only the keys that have changed, or else all. */
+static enum ca_code choose_keys(struct differences *differences)
+{
+    const struct scan_choice outline = {.form = SCAN_OUTLINE};
+    struct differences_side *from = &differences->from, *to = &differences->to;
+    struct changed_keys *keys = &differences->own;
+    enum ca_code code =
+        read_page(differences, outline, FIRST_PAGE_BYTES, &from->point, &from->page);
+    share_history(differences);
+    if (code != CA_OK ||
+        (code = read_page(differences, outline, FIRST_PAGE_BYTES, &to->point, &to->page)) != CA_OK)
+        return code;
+    bool is_whole = is_last_page(from->page) && is_last_page(to->page), lacks_values = false;
+    bool skips = choose_from_first_pages(differences, is_whole, &lacks_values);
+    from->next = to->next = 0;
+    differences->has_begun = true;
+    if (is_whole && !lacks_values)
+        return CA_OK;
+    struct ca *ca = differences->ca;
+    if (skips && !is_whole)
+        skips =
+            changed_keys_add_from_log(keys, ca, differences->prefix, &from->point, &to->point) &&
+            (!differences->needs_markers ||
+             changed_keys_add_markers(keys, ca, differences->prefix, from->point));
+    differences->only = skips ? keys : NULL;
+    ca_page_close(from->page);
+    ca_page_close(to->page);
+    from->page = to->page = NULL;
+    return CA_OK;
+}
+
 enum ca_code differences_next_key(struct differences *differences, struct difference *difference)
 {
-    differences->is_comparing = true;
-    differences->form = SCAN_OUTLINE;
-    if (differences->has_unchanged_key && !differences->has_tried_to_skip && !differences->is_key &&
-        (needs_page(&differences->from) || needs_page(&differences->to)))
-        try_to_skip(differences, bytes_span(&differences->last_key));
-    enum ca_code code = pair_rows(differences, difference);
-    if (code != CA_OK)
-        return code;
-    bytes_assign(&differences->last_key, difference->key);
-    if (difference->from != NULL && difference->to != NULL &&
-        difference->from->id == difference->to->id && !prefix_marker_is_key(difference->key)) {
-        differences->has_unchanged_key |= !row_is_lock(difference->from);
-        return CA_OK;
-    }
-    code = differences_load(differences, &differences->from, &difference->from);
+    enum ca_code code =
+        differences->has_begun || differences->is_key ? CA_OK : choose_keys(differences);
     if (code == CA_OK)
-        code = differences_load(differences, &differences->to, &difference->to);
-    if (code == CA_OK)
+        code = pair_rows(differences, difference);
+    if (code == CA_OK && !is_unchanged(difference))
         difference->parts = differences_compare(difference->from, difference->to);
     return code;
 }
@@ -307,15 +326,13 @@ static enum ca_code find_private_deletion(struct differences *differences, struc
              .prefix = differences->prefix,
              .after = after,
              .form = SCAN_KEYS,
+             .only = differences->only,
              .from.point = differences->from.point,
              .to.point = differences->to.point};
     struct difference next;
     const struct ca_row *from;
     enum ca_code code = CA_OK;
     span_to_string(after, sizeof after, key);
-    if (differences->skips ||
-        (!differences->has_tried_to_skip && !is_last_page(differences->from.page)))
-        try_to_skip(&ahead, key);
     while (code == CA_OK && !differences->deletes_private &&
            (code = differences_peek(&ahead, &ahead.from, &from)) == CA_OK && from != NULL)
         if (!row_is_private(from))
@@ -349,10 +366,11 @@ enum ca_code differences_next(struct differences *differences, struct difference
 
 void differences_close(struct differences *differences)
 {
-    side_close(&differences->from);
-    side_close(&differences->to);
-    bytes_close(&differences->last_key);
-    string_table_close(&differences->changed.table);
+    ca_page_close(differences->from.page);
+    ca_page_close(differences->to.page);
+    ca_page_close(differences->from.values);
+    differences->from.page = differences->to.page = differences->from.values = NULL;
+    changed_keys_close(&differences->own);
 }
 
 /* ---- describing a difference ----------------------------------------------------------------- */

@@ -1,8 +1,7 @@
 /* differences.h - finds the keys under a prefix that differ between two points in the log.
  *
  * Both states are read page by page in the order of the keys, so memory does not grow with the
- * number of keys. A comparison reads a large value only if its key has changed. If few keys have,
- * it finds them in the log, and skips the others. */
+ * number of keys. If few keys have changed, a comparison reads only those. */
 #ifndef DELIVERY_DIFF_DIFFERENCES_H
 #define DELIVERY_DIFF_DIFFERENCES_H
 
@@ -35,15 +34,10 @@ struct difference {
 struct differences_side {
     struct ca_point point;
     struct ca_page *page;
-    uint32_t next;      /* index of the next row in `page` */
-    bool has_asked;     /* true once the key has been read; used only if `is_key` is set */
-    struct bytes after; /* the key after which `page` begins */
-    /* For differences_load: a page with values, the next row in it, and its limit in bytes. */
-    struct ca_page *values;
-    uint32_t next_value, value_bytes;
-    /* The number of changed keys that have been in `page`, and the pages of those that follow. */
-    uint32_t changed_count;
-    struct ca_page *changed[READS_KEYS_MAX];
+    uint32_t next;          /* index of the next row in `page` */
+    bool has_asked;         /* true once the key has been read; used only if `is_key` is set */
+    struct ca_page *values; /* for differences_load */
+    uint32_t next_value;
 };
 
 /* The caller sets the first six members, `from.point` and `to.point`, and zeroes the rest. */
@@ -53,13 +47,13 @@ struct differences {
     bool is_key;         /* treat `prefix` as a single key instead of a prefix */
     const char *after;   /* if not NULL, compare only the keys that sort after this key */
     enum scan_form form; /* for differences_peek */
-    /* Unless it is NULL, this is asked before unchanged keys are skipped. */
-    bool (*may_skip)(const struct differences *differences);
+    bool needs_markers;  /* a comparison must return each marker (prefix_marker.h) */
     struct differences_side from, to;
-    /* `has_unchanged_key` is true once an unchanged key other than a lock has been returned. */
-    bool is_comparing, has_unchanged_key, has_tried_to_skip, skips;
-    struct bytes last_key;
-    struct changed_keys changed;            /* those after `last_key`, with `skips` */
+    bool has_begun; /* the comparison has chosen what to read */
+    /* True if it skips an unchanged key other than a lock, and false if there is no such key. */
+    bool has_unchanged_key;
+    struct changed_keys own;
+    struct changed_keys *only;              /* unless it is NULL, all other keys are skipped */
     bool has_looked_ahead, deletes_private; /* see differences_check_move */
 };
 
@@ -77,10 +71,12 @@ unsigned differences_compare_except(const struct ca_row *from, const struct ca_r
 enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
                               const struct ca_row **row);
 
-/* Replaces `*row`, which is NULL or from differences_peek, with one that has its value. That row is
- * borrowed until the next call. Returns an error of ca_scan_at. */
-enum ca_code differences_load(const struct differences *differences, struct differences_side *side,
-                              const struct ca_row **row);
+/* Replaces `*row`, which differences_peek has just returned for `from`, with one that has its
+ * value. That row is borrowed until the next call. The same request fetches the following rows for
+ * which `is_needed` returns true; that may be NULL. Returns an error of ca_scan_at. */
+enum ca_code differences_load(struct differences *differences,
+                              bool (*is_needed)(const void *owner, const struct ca_row *row),
+                              const void *owner, const struct ca_row **row);
 
 /* Sets `*point` to the newest change. If `ca` uses linearizable reads, the point includes every
  * write that the cluster has acknowledged. */
@@ -90,9 +86,8 @@ enum ca_code differences_find_head(struct ca *ca, struct ca_point *point);
  * last one, or an error of ca_scan_at. */
 enum ca_code differences_next(struct differences *differences, struct difference *difference);
 
-/* Like differences_next, but also returns keys that do not differ, and does not call
- * differences_check_move, so that the caller can limit its work. If there are unchanged keys other
- * than locks, it returns at least one. The rows of an unchanged key may lack a large value. */
+/* Like differences_next, but may also return keys that do not differ, without a large value, and
+ * does not call differences_check_move, so that the caller can limit its work. */
 enum ca_code differences_next_key(struct differences *differences, struct difference *difference);
 
 /* Sets `may_be_private` for an added key if any private key is deleted, because the private file

@@ -11,9 +11,6 @@
 
 #define PREFIX_MARKER_NAME "/incomplete" /* appended to a prefix that ends in / */
 
-/* While it publishes web/, a writer that may do so also keeps the hint .release/web//large. */
-#define PREFIX_HINT_NAME "/large"
-
 enum { PREFIX_MARKER_TREE_SIZE = 65 };
 
 struct prefix_marker {

@@ -1,17 +1,15 @@
 #include "delivery/publish/rollback.h"
 
-#include "common/text.h"
 #include "delivery/diff/private_history.h"
 #include "delivery/publish/prefix_put.h"
 #include "delivery/format/row_header.h"
 #include "delivery/format/row_lock.h"
-#include "protocol/log/release_policy.h"
 #include "protocol/wire.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { HEADERS_MAX = 64, HINT_ROWS = 1000 };
+enum { HEADERS_MAX = 64 };
 
 static enum ca_code keep_mark(const struct differences *differences, struct difference *difference)
 {
@@ -107,39 +105,10 @@ enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *i
     return code;
 }
 
-/* A rollback must see every marker, also one that has not changed. A publish of a directory above
- * leaves one in this prefix, and one of a subdirectory leaves a hint (prefix_marker.h). */
-static bool has_no_marker(const struct differences *differences)
-{
-    SCOPED(bytes) key = {0};
-    char hints[CHANGE_KEY_MAX + sizeof RELEASE_ROOT];
-    struct ca_point point = differences->from.point;
-    struct ca_page *page = NULL;
-    struct ca_page_info info;
-    struct span prefix = SPAN_TEXT(differences->prefix);
-    const char *marker = prefix_marker_key(prefix, &key);
-    enum ca_code code = prefix.size == 0 ? CA_NOT_FOUND
-                        : prefix_marker_is_key(bytes_span(&key))
-                            ? ca_get_key_at(differences->ca, marker, &point, &page)
-                            : CA_USAGE;
-    ca_page_close(page);
-    snprintf(hints, sizeof hints, RELEASE_ROOT "%s", differences->prefix);
-    if (code != CA_NOT_FOUND ||
-        reads_scan_at(differences->ca, &(struct ca_scan){.prefix = hints, .limit = HINT_ROWS},
-                      SCAN_KEYS, &point, &page) != CA_OK)
-        return false;
-    ca_page_info(page, &info);
-    for (uint32_t i = 0; i < ca_page_count(page); i++)
-        info.at_end &=
-            !span_ends_with(SPAN_OF(ca_page_row(page, i)->key), SPAN_TEXT(PREFIX_HINT_NAME));
-    ca_page_close(page);
-    return info.at_end;
-}
-
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action)
 {
-    differences->may_skip = has_no_marker;
+    differences->needs_markers = true;
     enum ca_code code = differences_next_key(differences, difference);
     if (code == CA_OK)
         code = differences_check_move(differences, difference);

@@ -183,11 +183,16 @@ static bool add_parts(struct cutting *cutting)
     return true;
 }
 
+bool large_files_splits(const struct large_files *large, const struct source_file *file)
+{
+    return large->options->is_large &&
+           (uint64_t)file->status.st_size > large->target->batch.limits.change_bytes_max;
+}
+
 bool large_files_take_file(struct large_files *large, const struct source_file *file,
                            const struct ca_row *current)
 {
-    if (!large->options->is_large ||
-        (uint64_t)file->status.st_size <= large->target->batch.limits.change_bytes_max)
+    if (!large_files_splits(large, file))
         return false;
     large->files = bytes_resize(large->files, large->count + 1, sizeof *large->files);
     large->files[large->count++] = (struct large_file){.source = file, .has_key = current != NULL};

@@ -28,6 +28,9 @@ struct large_files {
     size_t count;
 };
 
+/* Returns true if the file is stored in parts. */
+bool large_files_splits(const struct large_files *large, const struct source_file *file);
+
 /* Call large_files_take_file and large_files_take_key in key order. large_files_take_file returns
  * true if the file is large and has been deferred. It then also adds a deletion of `current`, the
  * row stored under the file's own key, unless `current` is NULL. */

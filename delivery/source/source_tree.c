@@ -372,9 +372,22 @@ void source_tree_close(struct source_tree *tree)
     *tree = (struct source_tree){0};
 }
 
+static int compare_key(const void *key, const void *file)
+{
+    return span_compare(*(const struct span *)key,
+                        SPAN_TEXT(((const struct source_file *)file)->key));
+}
+
+const struct source_file *source_tree_find(const struct source_tree *tree, struct span key)
+{
+    return tree->count > 0
+               ? bsearch(&key, tree->files, tree->count, sizeof *tree->files, compare_key)
+               : NULL;
+}
+
 bool source_tree_has_key(const struct source_tree *tree, struct span key)
 {
-    return span_equal(seek(tree, key), key);
+    return source_tree_find(tree, key) != NULL;
 }
 
 bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, char hex[65])

@@ -42,6 +42,9 @@ void source_tree_close(struct source_tree *tree);
 
 bool source_tree_has_key(const struct source_tree *tree, struct span key);
 
+/* Returns the file with this key, or NULL. */
+const struct source_file *source_tree_find(const struct source_tree *tree, struct span key);
+
 /* Reads all files, and writes a digest of their keys, contents and flags as 64 hex digits. Returns
  * false, after a message on stderr, if a file cannot be read. */
 bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, char hex[65]);

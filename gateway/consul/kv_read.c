@@ -161,9 +161,10 @@ static enum ca_code read_page(struct listing *listing)
         .after = listing->position.size > 0 ? (const char *)listing->position.data : NULL,
         .after_size = listing->position.size,
         .limit = listing->rows};
-    enum ca_code code =
-        reads_scan_at(listing->ca, &scan, listing->request->consul.keys ? SCAN_KEYS : SCAN_VALUES,
-                      listing->at, &page);
+    enum ca_code code = reads_scan_at(
+        listing->ca, &scan,
+        (struct scan_choice){.form = listing->request->consul.keys ? SCAN_KEYS : SCAN_VALUES},
+        listing->at, &page);
     if (code != CA_OK)
         return code;
     for (uint32_t i = 0; i < ca_page_count(page) && code == CA_OK; i++)

@@ -36,10 +36,13 @@ static enum ca_code write_page(struct http_request *request, struct differences 
     uint32_t room = params_limit(&request->params);
     enum version_hunks hunks =
         request->params.number[PARAM_REVEAL] != 0 ? HUNKS_ALWAYS : HUNKS_UNLESS_SECRET;
-    enum ca_code code;
+    /* The search for the first key does not count, or it could leave time for only that key. */
+    uint64_t began_us = clock_now_us();
+    enum ca_code code = differences_next_key(differences, &difference);
+    deadline_us += clock_now_us() - began_us;
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "differences", '[');
-    while ((code = differences_next_key(differences, &difference)) == CA_OK) {
+    for (; code == CA_OK; code = differences_next_key(differences, &difference)) {
         if (difference.parts != 0) {
             version_json_difference(&json, &difference, hunks,
                                     request->params.number[PARAM_FORMAT_JSON] != 0, &names);

@@ -3,6 +3,7 @@
 #include "protocol/log/private_mark.h"
 #include "common/clock.h"
 #include "storage/index/filter_scan.h"
+#include "storage/reads/chosen_keys.h"
 
 static const struct texts no_tags;
 
@@ -158,6 +159,47 @@ static enum err name_earliest_point(struct past_query *query)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
+/* Reads the keys in `order`, as far as they fit, and no further than a key in `next`. */
+static enum err add_chosen(struct past_query *query, const struct string_table *keys,
+                           const uint32_t *order, struct bytes *next)
+{
+    struct bytes *rows = &query->service->buffers.rows;
+    struct message_past_read *reply = query->reply;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        struct span key = string_table_text(keys, order[i]), row;
+        if (next->size > 0 && span_compare(key, bytes_span(next)) > 0)
+            break;
+        TRY(find_at_point(query, key, &row));
+        if (reply->count > 0 && rows->size + row.size > query->request->bytes) {
+            bytes_assign(next, string_table_text(keys, order[i - 1]));
+            break;
+        }
+        bytes_append_span(rows, row);
+        reply->count += row.size > 0;
+        if (i + 1 < keys->count &&
+            (reply->count == query->request->limit || query_timer_is_late(&query->service->timer)))
+            bytes_assign(next, key);
+    }
+    return ERR_NONE;
+}
+
+static enum err read_chosen(struct past_query *query)
+{
+    SCOPED(string_table) keys = {0};
+    struct bytes *next = &query->service->next;
+    bytes_clear(next);
+    TRY(chosen_keys_find(query->service, query->request, &keys, next));
+    uint32_t *order = bytes_zeroed(keys.count + 1, sizeof *order);
+    for (uint32_t i = 0; i < keys.count; i++)
+        order[i] = i;
+    string_table_sort(&keys, order, keys.count);
+    enum err err = add_chosen(query, &keys, order, next);
+    bytes_free(order);
+    query->reply->at_end = next->size == 0;
+    query->reply->next = bytes_span(next);
+    return err;
+}
+
 static enum err read_at_point(struct past_query *query)
 {
     const struct message_read_past *request = query->request;
@@ -174,6 +216,8 @@ static enum err read_at_point(struct past_query *query)
     struct span row;
     TRY(find_point(query));
     reply->id = page.deletions_above = query->point;
+    if (request->keys.size + request->suffix.size > 0)
+        return read_chosen(query);
     if (request->key_is_prefix) {
         TRY(read_service_scan_page(query->service, &page));
         reply->count = page.count;

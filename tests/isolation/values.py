@@ -288,6 +288,8 @@ FIELDS = {
     "get.id": lambda draw: draw.id() + 1,
     **each("key after", among_keys),
     "prefix": among_prefixes,
+    "scan_at.keys": lambda draw: [draw.key() for _ in range(draw.one(0, 1, 5))],
+    "scan_at.suffix": lambda draw: draw.key()[-1:],
     "watch_keys.resume": Draw.resume,
     "watch_keys.push": among(False),  # otherwise the number of replies depends on the load
     "watch_keys.encodings": among(["zstd"], ["other", "deflate"]),

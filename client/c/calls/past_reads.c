@@ -76,7 +76,6 @@ enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_
 }
 
 struct point_read {
-    struct call call;
     struct ca_page **page;
     struct ca_point reached;
 };
@@ -102,16 +101,16 @@ static enum ca_code discard_page(struct ca *ca, struct ca_page **page, enum ca_c
     return client_fail(ca, code, err, detail);
 }
 
-/* Begins to read the keys selected by `keys` as of the point `at`. */
-static void begin_read(struct ca *ca, const struct message_scan_at *keys, const struct ca_point *at,
-                       struct point_read *read)
+/* Reads the keys selected by `keys` as of the point `at`, and updates `at` from the reply. */
+static enum ca_code read_at(struct ca *ca, const struct message_scan_at *keys, struct ca_point *at,
+                            struct ca_page **page)
 {
+    if (at->id > 0 && at->time > 0)
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "a point can have an id or a time, but not both");
     struct client_request *request = requests_open(ca, MESSAGE_SCAN_AT);
-    read->call = (struct call){.done = request == NULL, .copy = copy_scan_at, .into = read};
-    if (request == NULL) {
-        read->call.code = client_no_memory(ca);
-        return;
-    }
+    if (request == NULL)
+        return client_no_memory(ca);
     struct message_scan_at *scan = &request->message.scan_at;
     *scan = *keys;
     scan->id = at->id;
@@ -119,50 +118,18 @@ static void begin_read(struct ca *ca, const struct message_scan_at *keys, const 
     scan->consistency = client_consistency(ca, &scan->max_lag_ms);
     scan->limit_us = ca->read_limit_us;
     scan->min_id = ca->seen;
-    client_call_begin(ca, request, &read->call);
-}
-
-/* Waits for the reply, and updates `at` from it. */
-static enum ca_code end_read(struct ca *ca, const struct point_read *read, struct ca_point *at)
-{
-    struct ca_page **page = read->page;
-    enum ca_code code = client_call_end(ca, &read->call);
+    struct point_read read = {.page = page};
+    enum ca_code code = client_call(ca, request, copy_scan_at, &read);
     if (code != CA_OK)
         return code;
     client_add_cpu_time(ca, *page);
-    if (at->history[0] != 0 && strncmp(at->history, read->reached.history, sizeof at->history) != 0)
+    if (at->history[0] != 0 && strncmp(at->history, read.reached.history, sizeof at->history) != 0)
         return discard_page(
             ca, page, CA_REFUSED, ERR_HISTORY,
             "the cluster was restored between two reads at this point; start again");
-    *at = read->reached;
+    *at = read.reached;
     client_note_seen(ca, at->id);
     return CA_OK;
-}
-
-static enum ca_code read_at(struct ca *ca, const struct message_scan_at *keys, struct ca_point *at,
-                            struct ca_page **page)
-{
-    struct point_read read = {.page = page};
-    if (at->id > 0 && at->time > 0)
-        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
-                           "a point can have an id or a time, but not both");
-    begin_read(ca, keys, at, &read);
-    return end_read(ca, &read, at);
-}
-
-enum ca_code reads_keys_at(struct ca *ca, const struct span *keys, uint32_t count,
-                           struct ca_point *at, struct ca_page **pages)
-{
-    struct point_read reads[READS_KEYS_MAX];
-    bool has_failed = false;
-    for (uint32_t i = 0; i < count; i++) {
-        pages[i] = NULL;
-        reads[i] = (struct point_read){.page = &pages[i]};
-        begin_read(ca, &(struct message_scan_at){.key = keys[i]}, at, &reads[i]);
-    }
-    for (uint32_t i = 0; i < count; i++)
-        has_failed |= end_read(ca, &reads[i], at) != CA_OK;
-    return has_failed ? ca_last_error(ca)->code : CA_OK;
 }
 
 enum ca_code ca_get_key_at(struct ca *ca, const char *key, struct ca_point *at,
@@ -181,16 +148,18 @@ enum ca_code ca_get_key_at(struct ca *ca, const char *key, struct ca_point *at,
 enum ca_code ca_scan_at(struct ca *ca, const struct ca_scan *scan, struct ca_point *at,
                         struct ca_page **page)
 {
-    return reads_scan_at(ca, scan, SCAN_VALUES, at, page);
+    return reads_scan_at(ca, scan, (struct scan_choice){0}, at, page);
 }
 
-enum ca_code reads_scan_at(struct ca *ca, const struct ca_scan *scan, enum scan_form form,
+enum ca_code reads_scan_at(struct ca *ca, const struct ca_scan *scan, struct scan_choice choice,
                            struct ca_point *at, struct ca_page **page)
 {
     const struct message_scan_at keys = {
-        .headers_only = form == SCAN_KEYS,
-        .outline = form == SCAN_OUTLINE,
-        .digests = form == SCAN_DIGESTS,
+        .headers_only = choice.form == SCAN_KEYS,
+        .outline = choice.form == SCAN_OUTLINE,
+        .digests = choice.form == SCAN_DIGESTS,
+        .keys = SPAN(choice.keys.data, choice.keys.size),
+        .suffix = client_text(choice.suffix),
         .prefix = client_text(scan->prefix),
         .after =
             scan->after_size > 0 ? SPAN(scan->after, scan->after_size) : client_text(scan->after),

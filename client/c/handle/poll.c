@@ -374,6 +374,13 @@ int ca_fd(const struct ca *ca)
 
 /* ---- blocking calls -------------------------------------------------------------------------- */
 
+struct call {
+    bool done;
+    enum ca_code code;
+    enum err (*copy)(void *into, const struct message *reply);
+    void *into;
+};
+
 static void call_done(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct call *call = request->owner;
@@ -389,24 +396,14 @@ static void call_done(struct ca *ca, struct client_request *request, const struc
         call->code = client_fail(ca, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
 }
 
-void client_call_begin(struct ca *ca, struct client_request *request, struct call *call)
-{
-    requests_start(ca, request, call_done, call);
-}
-
-enum ca_code client_call_end(struct ca *ca, const struct call *call)
-{
-    while (!call->done)
-        client_poll(ca, 1000);
-    return call->code;
-}
-
 enum ca_code client_call(struct ca *ca, struct client_request *request,
                          enum err (*copy)(void *, const struct message *), void *into)
 {
     struct call call = {.copy = copy, .into = into};
-    client_call_begin(ca, request, &call);
-    return client_call_end(ca, &call);
+    requests_start(ca, request, call_done, &call);
+    while (!call.done)
+        client_poll(ca, 1000);
+    return call.code;
 }
 
 enum ca_code client_pin_slot(struct ca *ca, int slot)

@@ -7,10 +7,11 @@ import random
 import pytest
 from kit.changes import deletion, write
 from kit.commands import CHANGEAGENT, check_exit, command, endpoints_of, execute
+from kit.disks import wait_for_flush
 from kit.files import directory_in, write_file
 from kit.gateway import Gateway
 from kit.harness import check
-from kit.keys import expect, scan_at
+from kit.keys import expect, request, scan_at
 from kit.nodes import one_node, wait_level
 from kit.releases import OLDER_LEVEL, older_node
 from kit.slow_link import SlowLink
@@ -56,6 +57,20 @@ def test_a_scan_leaves_out_large_values(node):
                                              for key in "bd"}}, "digests")
 
 
+def test_a_scan_selects_keys_by_a_list_or_a_suffix(node):
+    point = fill(node, 3000)
+    write(node, {"key": "app/00007", "data": "new"}, {"key": "app/7"}, {"key": "other/7"})
+    wait_for_flush(node)
+    for fields in {"limit": 2}, {"bytes": 1}, {"limit_us": 1}:
+        found = scan_at(node, prefix="app/", id=point, keys=["other/7", "app/00009", "app/7", "app/00007", "app/00008"],
+                        **fields)[1]
+        check(list(found.items()) == [("app/0000%d" % number, b"v") for number in (7, 8, 9)], found)
+        found = scan_at(node, prefix="app/", id=point, suffix="07", **fields)[1]
+        check(found == {"app/%03d07" % number: b"v" for number in range(30)}, found)
+    for wrong in {"keys": "app/"}, {"keys": [1]}, {"keys": [], "suffix": "7"}:
+        check(request(node, "scan_at", id=point, **wrong).get("error") == "E_BAD_REQUEST", wrong)
+
+
 @pytest.mark.parametrize("is_older", [False, True], ids=["node", "older node"])
 def test_diff_and_rollback_find_each_change_among_many_keys(sandbox, is_older):
     seed = int(os.environ.get("SEED") or random.randrange(1 << 31))
@@ -65,9 +80,9 @@ def test_diff_and_rollback_find_each_change_among_many_keys(sandbox, is_older):
 
     def change():
         key = draw.choice(("app/%05d", "app/%05d", "app/%05d/é", "apq/%05d")) % draw.randrange(1600)
-        size = draw.choice((0, 1, 300, 300, 3000, 40000))
+        size = draw.choice((0, 1, 300, 300, 3000, 40000) if count < 1000 else (1, 300))
         return deletion(key) if draw.random() < 0.2 else {"key": key, "data": draw.choice("ab") * size}
-    for count in 400, 1, 10, 40, 250, 400, 3:
+    for count in 400, 1, 10, 40, 250, 4500, 3:
         for _ in range(0, count, 50):
             last = write(node, *{one["key"]: one for one in [change() for _ in range(min(count, 50))]}.values())
         for point in points[-1], draw.choice(points):
@@ -77,11 +92,11 @@ def test_diff_and_rollback_find_each_change_among_many_keys(sandbox, is_older):
                 check(differing(node, "diff", "app/", "--from", str(ends[0]), "--to", str(ends[1])) == wanted, ends)
             found, page = [], {"atEnd": False, "next": ""}
             while not page["atEnd"]:
-                page = json.loads(gateway.ask("GET", "/diff?prefix=app/&limit=100&from=%d&to=%d%s" % (
+                page = json.loads(gateway.ask("GET", "/diff?prefix=app/&limit=500&from=%d&to=%d%s" % (
                     point, last, "&after=" * bool(page["next"]) + page["next"].replace("é", "%C3%A9")))[2])
                 found += [row["key"] for row in page["differences"]]
             check(found == wanted, "the gateway from %d to %d" % (point, last))
-        if count != 400:
+        if count < 400:
             command(node, "rollback", "app/", "--to", str(point), "--yes", "--large")
             check(state_of(node) == old, "the rollback to %d" % point)
         points.append(expect(node, "head")["id"])
@@ -95,21 +110,24 @@ def test_a_moved_private_value_is_hidden_among_many_keys(node):
     check("00001/new" in said and "00500/new" in said and "SECRET" not in said, said)
 
 
-def test_a_rollback_knows_that_a_key_remains_after_many_locks(node):
-    fill(node, 300, "app/a", headers={"changeagent-ttl": "3600"})
+@pytest.mark.parametrize("headers", [{"changeagent-ttl": "3600"}, {}], ids=["locks", "values"])
+def test_a_rollback_knows_that_an_unchanged_key_remains(node, headers):
+    fill(node, 1000, "app/a", headers=headers)
     fill(node, 1, "app/b")
     write(node, {"key": "app/c", "data": "new"})
     check_exit(node, "rollback", "app/", "--to", "previous", "--yes")
-    check(len(state_of(node)) == 301, "the key was not deleted")
+    check(len(state_of(node)) == 1001, "the key was not deleted")
 
 
 @pytest.mark.parametrize("directory", ["app/", "app/sub/"])
-def test_a_rollback_sees_a_marker_that_has_not_changed(node, directory):
+@pytest.mark.parametrize("is_written", [False, True])
+def test_a_rollback_sees_a_marker_that_has_not_changed(node, directory, is_written):
     fill(node, 1000, "app/+")
-    hint = [{"key": ".release/app/sub//large"}] * (directory != "app/")
-    point = write(node, {"key": directory + "/incomplete", "data": MARKER if hint else "{}"}, *hint)
+    point = write(node, {"key": directory + "/incomplete", "data": "{}" if directory == "app/" else MARKER})
+    if is_written:
+        wait_for_flush(node)
     write(node, {"key": "app/+00900", "data": "new"})
-    if hint:
+    if directory != "app/":
         check_exit(node, "rollback", "app/", "--to", point, "--yes", code=1, says=["was incomplete"])
     else:
         check_exit(node, "rollback", "app/", "--to", point, "--yes")
@@ -141,3 +159,14 @@ def test_publish_finds_files_that_differ_only_in_their_content(sandbox, node):
             write_file("%s/%03d" % (source, number), value)
         check(differing(node, "publish", source, "app/") == ["app/%03d" % number for number in changed], changed)
         check(state_of(node) == values, changed)
+
+
+def test_scattered_changes_cost_only_their_values(sandbox):
+    link, source = SlowLink(sandbox), directory_in(sandbox, "source")
+    node = wait_level(link.near_cluster().nodes[0])
+    for step in 1, 20:
+        for number in range(0, 300, step):
+            write_file("%s/%03d" % (source, number), os.urandom(10000))
+        counters = link.counters()
+        execute(*link.command(CHANGEAGENT, "publish", source, "app/", "-e", endpoints_of([node])), code=0)
+    check((link.counters() - counters).down < 400000, link.counters() - counters)
