@@ -42,8 +42,8 @@ CREATE OR REPLACE FUNCTION changeagent.lookup_sql(t changeagent.tables, is_of_ro
     WHERE attrelid = t.rel AND attname = ANY (t.primary_key)
 $$;
 
--- What an order writes. A row with `old_tags` is deleted under those, and one with `data` is then written. Each of these
--- changes has an id of its own. One put has at most 1,000 rows or 3 MiB, and the application's rows wait while they are
+-- What an order writes. A row with `old_tags` is deleted under those, and one with `data` is then written. Each such
+-- change has an id of its own. One put has at most 1,000 rows or 3 MiB, and the application's rows wait while they are
 -- read. So if a range is too large or too slow, the last row has only the bound of the `rest`.
 --
 -- It takes the table as it is. An order that is resent after a restore of the cluster follows the rows that it has
@@ -64,6 +64,8 @@ DECLARE
 BEGIN
     IF terms ? 'first' AND t.columns IS NULL THEN
         RETURN;
+    ELSIF NOT deletes AND t.pattern IS NOT NULL AND t.columns IS NULL THEN
+        RAISE 'the keys of % may have older values, but its table is unpublished; delete them with --repair', t.pattern;
     ELSIF terms ? 'first' THEN
         source := format($sql$SELECT key, NULL::text, tag, reals, convert_to(data, 'UTF8'), place
                               FROM (%s) AS found$sql$,
@@ -114,13 +116,14 @@ CREATE OR REPLACE FUNCTION changeagent.expand(order_id bigint, scanned bigint, s
     LANGUAGE plpgsql SET lock_timeout = 20 SET array_nulls = on AS $$
 #variable_conflict use_column
 DECLARE
-    own changeagent.outbox; got record; is_careful boolean; keys text[]; untouched text[];
+    own changeagent.outbox; got record; is_careful boolean; keys text[]; untouched text[]; until text;
 BEGIN
     SELECT * INTO STRICT own FROM changeagent.outbox WHERE id BETWEEN order_id AND order_id ORDER BY id LIMIT 1;
     FOREACH is_careful IN ARRAY '{false,true}'::boolean[] LOOP
         BEGIN
             SELECT array_agg(key) AS keys, array_agg(old_tags) AS old_tags, array_agg(tag) AS tags, min(rest) AS rest,
-                array_agg(reals) AS reals, array_agg(data) AS data, array_agg(deletion_id) AS deletions, array_agg(id) AS ids
+                array_agg(reals) AS reals, array_agg(data) AS data,
+                array_agg(deletion_id) AS deletions, array_agg(id) AS ids
             INTO got FROM changeagent.read_order(own.headers, own.data::text[], is_careful);
             RAISE SQLSTATE 'CA000';  -- releases the table, so that a relay that hangs delays no migration
         EXCEPTION WHEN SQLSTATE 'CA000' THEN
@@ -142,11 +145,12 @@ BEGIN
         keys := ARRAY(SELECT unnest(own.data::text[]));
         untouched := untouched || keys;
     END IF;
-    -- The rest is waiting already if another relay has expanded this order, or if both were resent.
-    IF own.headers ? 'first' AND got.rest IS NOT NULL AND NOT EXISTS (SELECT FROM changeagent.outbox
-            WHERE id > order_id AND ctype = own.ctype AND headers - 'first' = own.headers - 'first') THEN
-        PERFORM changeagent.place_order(own.headers ->> 'pattern', NULL, keys, NULL, NULL, got.rest, NULL,
-                                        own.headers ->> 'until');
+    -- A rest is waiting already if another relay has expanded this order, or if both were resent. It may begin later.
+    IF own.headers ? 'first' AND got.rest IS NOT NULL THEN
+        until := coalesce((SELECT headers ->> 'first' FROM changeagent.outbox WHERE id > order_id AND ctype = own.ctype
+            AND headers - 'first' = own.headers - 'first' ORDER BY id LIMIT 1), own.headers ->> 'until');
+        PERFORM changeagent.place_order(own.headers ->> 'pattern', NULL, keys, NULL, NULL, got.rest, NULL, until)
+        WHERE until IS DISTINCT FROM got.rest;
     END IF;
     RETURN QUERY SELECT CASE WHEN writes = 1 THEN id ELSE deletion_id END, key,
         CASE WHEN writes = 1 THEN ARRAY[tag] ELSE string_to_array(old_tags, chr(10)) END,

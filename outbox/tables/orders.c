@@ -47,7 +47,7 @@ static enum err wait_until_chosen(struct table_io *io, uint64_t order)
 
 enum err orders_draw_id(struct table_io *io, const struct published_table *table, uint64_t *id)
 {
-    TRY(TABLE_IO_RUN(io, order_keys, table->pattern, table->fingerprint, "{}", "{}", "false"));
+    TRY(TABLE_IO_RUN(io, order_keys, table->pattern, table->fingerprint, "{}", "{}", "true"));
     *id = table_io_number(io, 0, 0);
     return ERR_NONE;
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Times the features through their interfaces, on a small and a large input, nearby and from 100 ms away. Each line
-has the median time of this build, of release 1.5.0, and of a peer. Values are JSON, and most keys have been overwritten.
+has the median time of this build, of release 1.5.0, and of a peer. Values are JSON, and most keys are aged.
 
   values     put and get with the command line, beside etcdctl
   listings   scan --all, list --all and delete --prefix, beside etcdctl
@@ -213,9 +213,10 @@ def libraries(bench: Bench) -> None:
         shutil.rmtree(os.path.dirname(program))
 
     def client(language: str, name: str, words: list[str], count: int, build: Build) -> Sample:
+        library = str(build.checkout / "build/node/index.js")
         argv = {"C": [tools + "/" + name, build.api], "Go": [go[build, name], build.url],
                 "Python": ["/usr/bin/python3", str(PROGRAMS / (name + ".py")), build.api],
-                "Node": ["node", str(PROGRAMS / (name + ".mjs")), str(build.checkout / "build/node/index.js"), build.api]}
+                "Node": ["node", str(PROGRAMS / (name + ".mjs")), library, build.api]}
         repeats = 1 if name == "follow" else min(count, 3) if site.is_far else count
         output = site.run(*argv[language], *words, str(count if name == "follow" else repeats),
                           env=dict(os.environ, PYTHONPATH=str(build.checkout / "client/python")))[1]

@@ -320,7 +320,7 @@ def check_watch(prefix: Any, cursor: Any, page_size: Any) -> Tuple[str, str, int
 def first_page(fields: Mapping[str, Any], most: int) -> Dict[str, Any]:
     """Returns the fields with `limit` set for one page. `most` is the limit for all remaining pages together, or 0 for
     no limit."""
-    return {**fields, "limit": min(most or 1000, PAGE_LIMIT_MAX)}
+    return {**fields, "limit": min(most or PAGE_LIMIT_MAX, PAGE_LIMIT_MAX)}
 
 
 def waits_for_index(fields: Mapping[str, Any], page: Page) -> bool:

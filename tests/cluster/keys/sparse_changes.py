@@ -1,4 +1,4 @@
-"""Publish, diff and rollback read only what they need of a large prefix, and give the same results as for a small one."""
+"""Publish, diff and rollback read only what they need of a large prefix, with the same results."""
 import hashlib
 import json
 import os
@@ -48,7 +48,8 @@ def test_a_scan_leaves_out_large_values(node):
         last = write(node, {"key": key, "data": values[key]})
 
     def rows(**flags):
-        return {row["key"]: (row.get("size"), row.get("data")) for row in expect(node, "scan_at", id=last, **flags)["changes"]}
+        changes = expect(node, "scan_at", id=last, **flags)["changes"]
+        return {row["key"]: (row.get("size"), row.get("data")) for row in changes}
     whole = {key: (None, value) for key, value in values.items()}
     check(rows() == whole, "a plain scan")
     check(rows(headers_only=True) == {**{key: (len(values[key]), None) for key in "abcd"}, "e": whole["e"]}, "")

@@ -63,7 +63,8 @@ def test_large_rows_take_several_puts_also_if_several_relays_expand_each_order(s
              PUBLISH.replace("eur", "cost") + NO_BACKFILL)
     pool = start_pgbouncer(sandbox, shop) % "transaction"
     for number in range(relays):
-        Relay(sandbox, shop, [node], "relay%d" % number, place=pool, argv=[RELAY, *NO_COMPARISON]).wait_for("relay_works")
+        relay = Relay(sandbox, shop, [node], "relay%d" % number, place=pool, argv=[RELAY, *NO_COMPARISON])
+        relay.wait_for("relay_works")
     shop.own(RANGE)
     shop.wait_empty()
     keys = [change["key"] for change in changes_of(node)]
@@ -165,6 +166,16 @@ def test_a_resent_order_corrects_the_rows_that_are_resent_before_it(sandbox, nod
     check(step or len(changes_of(node)) <= 2 * len(changes), "a range was written several times")
 
 
+def test_a_range_that_ends_earlier_than_its_waiting_rest_leaves_no_gap(sandbox, node, shop):
+    shop.own(PRICE % 20 + "UPDATE price SET cost = repeat('x', 300000), id = 100 + id;" +
+             PUBLISH.replace("eur", "cost") + NO_BACKFILL)
+    shop.sql("SELECT count(*) FROM changeagent.expand(%s, 0, NULL);" % shop.own(RANGE) +
+             "SET session_replication_role = replica; INSERT INTO price SELECT id - 100, tenant, eur, cost FROM price")
+    shop.relay(sandbox, [node], *NO_COMPARISON)
+    check_prices(shop, node, columns="id, tenant, cost")
+    check(len(changes_of(node)) == 40, "a row was written twice")
+
+
 def test_row_level_security_may_hide_the_outbox_from_the_owner(sandbox, node, shop):
     shop.sql("""ALTER ROLE "changeagent-outbox" BYPASSRLS;
         ALTER TABLE changeagent.outbox ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
@@ -196,5 +207,6 @@ def test_the_relay_asks_for_the_schema_before_it_repairs_and_then_needs_no_grant
         wait_for("the upgrade", lambda: shop.try_sql("SET ROLE %s;" % installer + schema_of(RELAY)).returncode == 0)
         shop.wait_backfilled()
         check_prices(shop, node)
-        check(shop.sql("SELECT proname, proowner::regrole FROM pg_proc WHERE proname IN ('read_order', 'place_order', "
-                       "'resend', 'reserve') ORDER BY 1").split() == ["place_order|publisher", "read_order|publisher"], "")
+        owners = shop.sql("SELECT proname, proowner::regrole FROM pg_proc "
+                          "WHERE proname IN ('read_order', 'place_order', 'resend', 'reserve') ORDER BY 1")
+        check(owners.split() == ["place_order|publisher", "read_order|publisher"], owners)
