@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-enum { KEYS = 20000, EQUAL = DIFFERENCE_KINDS, RETAGGED, WRITTEN, CASES };
+enum { KEYS = 20000 };
+enum { EQUAL = DIFFERENCE_KINDS, RETAGGED, WRITTEN, CASES };
 
 static void add(struct row_diff *diff, enum sighting_source source, uint32_t number,
                 const char *tags, const char *digest)

@@ -39,7 +39,7 @@ static void check_after_crash(void)
     SCOPED(state) copy = {0};
     snprintf(command, sizeof command,
              "cd %s && rm -f copy* && cp state.db copy && cp state.db-wal copy-wal", kit.dir);
-    CHECK(system(command) == 0); // NOLINT(cert-env33-c)
+    CHECK(system(command) == 0); // NOLINT(cert-env33-c,bugprone-command-processor)
     CHECK(state_open(&copy, kit_path(&kit, "copy")) == ERR_NONE);
     for (uint32_t i = 0; i < ROWS; i++) {
         struct state_key row;
