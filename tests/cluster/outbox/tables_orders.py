@@ -157,13 +157,15 @@ def test_a_resent_order_corrects_the_rows_that_are_resent_before_it(sandbox, nod
     shop.run([node], "--repair", "--delete", "30")
     relay.kill()
     changes = changes_of(node)
+    # Ten of these rows fill an order. One that ran out of time has fewer, and may have ten when it is resent.
+    most = 1 + 10 * int(shop.sql("SELECT count(*) FROM relayed WHERE (content).headers ? 'first'"))
     shop.control("pg_ctl", "stop", "-m", "fast")
     shop.start()
     shop.sql("UPDATE changeagent.relay SET lost = 0;" + recipe("docs/outbox.md", "WITH again"))
     shop.relay(sandbox, [node], *NO_COMPARISON, name="again")
     shop.wait_empty()
     check(replay(changes_of(node)) == replay(changes), "the state differs")
-    check(step or len(changes_of(node)) <= 2 * len(changes), "a range was written several times")
+    check(step or len(changes_of(node)) <= len(changes) + most, "a range was written several times")
 
 
 def test_a_range_that_ends_earlier_than_its_waiting_rest_leaves_no_gap(sandbox, node, shop):
