@@ -87,10 +87,12 @@ def test_command_input_publish_shows_progress(sandbox):
     for name in "abcde":
         write_file(os.path.join(source, name), name * 1000000)
     command(shell.node, "publish", source, "p/", "--in-parts", "--stat")
+    for name in "abcde":  # only the values that differ are downloaded
+        write_file(os.path.join(source, name), name * 999999)
     proxy = BufferingProxy(shell.node.places()["api"], 700000)  # nothing is shown during the first second
     master, slave = pty.openpty()
-    process = sandbox.run([CHANGEAGENT, "publish", source, "p/", "-e", proxy.endpoint], stdout=subprocess.PIPE,
-                          stderr=slave)
+    process = sandbox.run([CHANGEAGENT, "publish", source, "p/", "--in-parts", "--stat", "--dry-run", "-e",
+                           proxy.endpoint], stdout=subprocess.PIPE, stderr=slave)
     process.communicate(timeout=100)
     check(process.returncode == 0 and select.select([master], [], [], 60)[0], "nothing on the terminal")
     check(b" of 5 files" in os.read(master, 10000), "no progress")
