@@ -168,6 +168,25 @@ def test_a_resent_order_corrects_the_rows_that_are_resent_before_it(sandbox, nod
     check(step or len(changes_of(node)) <= len(changes) + most, "a range was written several times")
 
 
+def test_a_column_stays_hidden_although_its_resent_repair_meets_a_lock(sandbox, node, shop):
+    shop.sql(recipe("docs/outbox.md", "CREATE TABLE relayed"))
+    shop.own(PRICE % 3 + PUBLISH.replace("eur", "eur,cost"))
+    relay = shop.relay(sandbox, [node])
+    shop.wait_backfilled()
+    shop.own("UPDATE price SET cost = 'SECRET';" + PUBLISH)
+    shop.run([node], "--repair")
+    relay.kill()
+    shop.sql("UPDATE changeagent.relay SET lost = 0;" + recipe("docs/outbox.md", "WITH again"))
+    migration = Session(sandbox, shop.place())
+    migration.sql("BEGIN; LOCK price")
+    relay = shop.relay(sandbox, [node], name="again").wait_for("table_not_read")
+    shop.wait_empty()
+    check("SECRET" in str(replay(changes_of(node))), "the old values were not resent")
+    migration.sql("COMMIT")
+    relay.wait_for("table_compared")
+    check_prices(shop, node)
+
+
 def test_a_range_that_ends_earlier_than_its_waiting_rest_leaves_no_gap(sandbox, node, shop):
     shop.own(PRICE % 20 + "UPDATE price SET cost = repeat('x', 300000), id = 100 + id;" +
              PUBLISH.replace("eur", "cost") + NO_BACKFILL)
