@@ -208,7 +208,8 @@ def libraries(bench: Bench) -> None:
     site, tools, this = bench.site, bench.options.tools, bench.site.builds["this"]
     go = {}
     for build, name in itertools.product(site.builds.values(), ("reads", "follow")):
-        program = build_go(site.sandbox, str(PROGRAMS / (name + ".go")), str(build.checkout / "client/go"))
+        program = build_go(site.sandbox, str(PROGRAMS / (name + ".go")), str(build.checkout / "client/go"),
+                           [PROGRAMS / "cpu.go"])
         go[build, name] = shutil.move(program, bench.file(b""))
         shutil.rmtree(os.path.dirname(program))
 

@@ -122,7 +122,8 @@ def catch_up(system, language, is_tenant, detour):
 def build_worker(directory):
     module = os.path.join(directory, "worker")
     os.mkdir(module)
-    shutil.copy(os.path.join(PROGRAMS, "follow.go"), module)
+    for name in "follow.go", "cpu.go":
+        shutil.copy(os.path.join(PROGRAMS, name), module)
     with open(os.path.join(module, "go.mod"), "w") as file:
         file.write("module worker\ngo 1.19\nrequire changeagent v0.0.0\nreplace changeagent => %s/client/go\n" % ROOT)
     subprocess.run(["go", "build", "."], cwd=module, env=dict(os.environ, CGO_ENABLED="0", GOPROXY="off"), check=True)

@@ -25,11 +25,12 @@ def go_environment(**more):
     return dict(os.environ, GOPROXY="off", GOTOOLCHAIN="local", GOFLAGS="-buildvcs=false", **more)
 
 
-def build_go(sandbox, source, module=GO_MODULE):
+def build_go(sandbox, source, module=GO_MODULE, others=()):
     """Builds a program outside the checkout, with a copy of the module and without cgo. Returns its path."""
     directory = directory_in(sandbox, "program")
     shutil.copytree(module, directory + "/changeagent")
-    shutil.copy(source, directory)
+    for path in source, *others:
+        shutil.copy(path, directory)
     write_file(directory + "/go.mod",
                "module program\ngo 1.19\nrequire changeagent v0.0.0\nreplace changeagent => ./changeagent\n")
     execute("go", "vet", ".", cwd=directory, env=go_environment(), code=0)
