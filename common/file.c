@@ -1,5 +1,6 @@
 #include "common/file.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 
 #include <errno.h>
@@ -199,4 +200,17 @@ bool file_remove_tree(const char *path)
     (void)fts_close(walk);
     errno = error;
     return error == 0 || error == ENOENT;
+}
+
+bool file_shorten_slowly(int fd, off_t size, off_t end, void (*between)(void))
+{
+    for (size -= FILE_SLICE_BYTES; size > end; size -= FILE_SLICE_BYTES) {
+        uint64_t began_us = clock_now_us();
+        if (ftruncate(fd, size) != 0 || fsync(fd) != 0)
+            return false;
+        if (between != NULL)
+            between();
+        usleep((useconds_t)(clock_now_us() - began_us));
+    }
+    return true;
 }

@@ -53,6 +53,13 @@ bool file_write_all(int fd, struct span data);
 /* Syncs a file or a directory. On failure, returns false with errno set. */
 bool file_sync(const char *path);
 
+enum { FILE_SLICE_BYTES = 4 << 20 };
+
+/* Shortens a file from `size` toward `end` in slices, and rests after each for as long as it took,
+ * because a disk that frees a large file at once serves nobody else. The caller frees the last
+ * slice. `between` may be NULL. On failure, returns false with errno set. */
+bool file_shorten_slowly(int fd, off_t size, off_t end, void (*between)(void));
+
 /* Removes a file or a tree without following symbolic links or entering mount points. A path that
  * does not exist is not an error. On failure, returns false with errno set. */
 bool file_remove_tree(const char *path);

@@ -1,6 +1,6 @@
 #include "storage/file/io_yield.h"
 
-#include "common/clock.h"
+#include "common/file.h"
 #include "common/worker.h"
 #include "storage/file/slow_delete.h"
 
@@ -70,19 +70,6 @@ static ssize_t write_page(int fd, const void *data, size_t size, off_t at)
     return written.bytes < FLUSH_BYTES || flush() ? done : -1;
 }
 
-/* Rests after each slice for as long as it took. The caller frees the rest. */
-static bool free_slices(int fd, off_t size, off_t end)
-{
-    for (size -= SLOW_DELETE_BYTES; size > end; size -= SLOW_DELETE_BYTES) {
-        uint64_t began_us = clock_now_us();
-        if (ftruncate(fd, size) != 0 || fsync(fd) != 0)
-            return false;
-        worker_yield();
-        usleep((useconds_t)(clock_now_us() - began_us));
-    }
-    return true;
-}
-
 /* A WAL that is emptied must lose all frames at once. After a crash, its first frames alone would
  * bring back old versions of some pages. */
 static int truncate_file(int fd, off_t end)
@@ -90,14 +77,16 @@ static int truncate_file(int fd, off_t end)
     struct stat file;
     bool is_slow =
         frees_slowly && end > 0 && fstat(fd, &file) == 0 && file.st_size > end + SLOW_DELETE_BYTES;
-    return is_slow && !free_slices(fd, file.st_size, end) ? -1 : ftruncate(fd, end);
+    return is_slow && !file_shorten_slowly(fd, file.st_size, end, worker_yield)
+               ? -1
+               : ftruncate(fd, end);
 }
 
 static int close_file(int fd)
 {
     struct stat file;
     if (frees_slowly && fstat(fd, &file) == 0 && file.st_nlink == 0)
-        (void)free_slices(fd, file.st_size, 0);
+        (void)file_shorten_slowly(fd, file.st_size, 0, worker_yield);
     return close(fd);
 }
 

@@ -8,10 +8,11 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
+#include "common/file.h"
 
 #define SLOW_DELETE_SUFFIX ".cut"
 
-enum { SLOW_DELETE_BYTES = 4 << 20 };
+enum { SLOW_DELETE_BYTES = FILE_SLICE_BYTES };
 
 struct slow_delete {
     char *path; /* of the renamed file; NULL: none */

@@ -46,7 +46,7 @@ static enum err remove_files(const struct snapshot *snapshot)
 {
     char path[PATH_BYTES_MAX];
     path_join(path, sizeof path, snapshot->directory, "state.db");
-    int fd = has_room(snapshot) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = has_room(snapshot) ? open(path, O_WRONLY | O_CLOEXEC) : -1;
     enum err err = generation_remove(snapshot->directory);
     if (fd >= 0)
         worker_close_in_background(fd);
