@@ -150,7 +150,8 @@ static void fill_list(struct message_list *list, const struct ca_query *query, e
     client_set_tags(&list->all_tags, query->all_tags, query->all_count);
     client_set_tags(&list->no_tags, query->no_tags, query->no_count);
     list->current = kind == LIST_CURRENT;
-    list->copy = kind == LIST_FOR_COPY;
+    list->skips_old = kind == LIST_FOR_LATE_COPY;
+    list->copy = kind == LIST_FOR_COPY || list->skips_old;
     list->ignores_start = kind == LIST_WITHOUT_START || list->copy;
     list->until = query->until == 0 && list->current ? INT64_MAX : query->until;
     list->since_time = query->since_time;
