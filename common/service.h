@@ -80,4 +80,7 @@ int service_exit_code(enum err err);
  * ERR_CONFIG: it is longer than the 107 bytes that a socket can have. */
 MUST_USE enum err service_path(const struct service_base *base, const char *name, char text[128]);
 
+/* Makes the process die with its supervisor, if it has one, even if that is killed (P2). */
+enum err service_bind_to_parent(int parent_fd, int ready_fd);
+
 #endif

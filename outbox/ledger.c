@@ -24,6 +24,8 @@ static const char find_tables[] =
     "SELECT FROM pg_trigger WHERE tgfoid = (SELECT to_regproc('changeagent.capture'))) "
     "ELSE EXISTS (SELECT FROM pg_depend WHERE refclassid = 'pg_proc'::regclass "
     "AND refobjid = (SELECT to_regproc('changeagent.capture'))) END IS TRUE";
+static const char may_read_tables[] =
+    "SELECT has_table_privilege(to_regclass('changeagent.tables'), 'SELECT') IS TRUE";
 static const char find_timed[] =
     "SELECT coalesce((SELECT min(id) FROM changeagent.outbox WHERE id BETWEEN $1 AND $1), "
     "(SELECT max(id) FROM changeagent.outbox))";
@@ -31,7 +33,7 @@ static const char read_identity[] = "SELECT min(identity) FROM changeagent.relay
 static const char write_identity[] = "UPDATE changeagent.relay SET identity = $1 WHERE only_row";
 static const char write_verdict[] =
     "UPDATE changeagent.relay SET lost = least(lost, $3::bigint), "
-    "sent = CASE WHEN sent = $1 THEN nullif($2, '') ELSE sent END WHERE only_row";
+    "sent = CASE WHEN coalesce(sent, '') = $1 THEN nullif($2, '') ELSE sent END WHERE only_row";
 static const char count_parked[] =
     "SELECT count(*) FROM changeagent.rejected WHERE NOT superseded";
 static const char clear_note[] =
@@ -42,7 +44,15 @@ static const char park[] =
     "WITH moved AS (DELETE FROM changeagent.outbox WHERE xid = $1::xid8 RETURNING *) "
     "INSERT INTO changeagent.rejected (" ROW_COLUMNS ", reason) "
     "SELECT " ROW_COLUMNS ", $2 FROM moved";
-static const char drop[] = "DELETE FROM changeagent.outbox WHERE xid = $1::xid8 AND " IS_REPAIR;
+static const char drop[] = "DELETE FROM changeagent.outbox WHERE xid = $1::xid8 "
+    "AND (" IS_REPAIR "OR headers ? '" RECEIPT_HEADER "')";
+/* See sql/last_event.sql. A trigger of the user's may keep copies, which are resent after a loss. */
+static const char read_last_event[] =
+    "SELECT pg_sequence_last_value(found) FROM to_regclass('changeagent.last_event') AS found "
+    "WHERE has_sequence_privilege(found, 'SELECT') AND EXISTS (SELECT FROM pg_trigger "
+    "WHERE tgrelid = 'changeagent.relay'::regclass AND tgname = 'note_event' AND tgenabled = 'A') "
+    "AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = 'changeagent.outbox'::regclass "
+    "AND tgtype & 8 <> 0)";
 static const char count_dropped[] =
     "UPDATE changeagent.relay SET dropped = dropped + $1, drop_error = $2 WHERE only_row";
 // clang-format on
@@ -74,6 +84,9 @@ enum err ledger_read(struct database *database)
     ledger->is_lost = false;
     ledger->parked = 0;
     TRY(database_read_sent(database));
+    TRY(database_run(database, read_last_event, 0, NULL));
+    bool has_last_event = PQntuples(database->result) == 1 && !PQgetisnull(database->result, 0, 0);
+    ledger->last_event_id = has_last_event ? database_number(database->result, 0, 0) : UINT64_MAX;
     TRY(time_a_row(database));
     TRY(database_run(database, read_identity, 0, NULL));
     snprintf(ledger->identity, sizeof ledger->identity, "%s", PQgetvalue(database->result, 0, 0));
@@ -169,6 +182,18 @@ enum err ledger_record_identity(struct database *database)
     TRY(database_run(database, write_identity, 1, (const char *const[]){database->identity}));
     memcpy(database->ledger.identity, database->identity, sizeof database->identity);
     return database_run(database, "COMMIT", 0, NULL);
+}
+
+enum err ledger_read_run(struct database *database, char *run, size_t capacity)
+{
+    run[0] = '\0';
+    TRY(database_run(database, may_read_tables, 0, NULL));
+    if (*PQgetvalue(database->result, 0, 0) == 0)
+        return ERR_NONE;
+    TRY(database_run(database, "SELECT coalesce(min(server), '') FROM changeagent.tables", 0,
+                     NULL));
+    span_to_string(run, capacity, SPAN_TEXT(PQgetvalue(database->result, 0, 0)));
+    return ERR_NONE;
 }
 
 enum err ledger_has_tables(struct database *database, bool *has)

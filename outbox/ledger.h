@@ -22,13 +22,18 @@ MUST_USE enum err ledger_record_verdict(struct database *database, const char *c
 MUST_USE enum err ledger_park(struct database *database, const struct noted_put *put,
                               const char *reason, uint64_t *count);
 
-/* Like ledger_park, for the rows of a repair, which are deleted. With an `error`, they are counted.
+/* Like ledger_park, for the rows of a repair or for receipts, which are deleted. With an `error`,
+ * they are counted.
  */
 MUST_USE enum err ledger_drop(struct database *database, const struct noted_put *put,
                               const char *error, uint64_t *count);
 
 /* Stores the identity of the database, after a report with that identity has been sent. */
 MUST_USE enum err ledger_record_identity(struct database *database);
+
+/* Reads the run of the database (sql/tables.sql). It is empty without a table that the role sees.
+ */
+enum err ledger_read_run(struct database *database, char *run, size_t capacity);
 
 /* Finds out whether the database may have published tables. This needs no grant. */
 MUST_USE enum err ledger_has_tables(struct database *database, bool *has);

@@ -89,6 +89,8 @@ void outbox_changes_read(const struct database *database, const struct noted_put
             .headers = {references + tags, (texts - tags) / 2},
             .data = {data.data, data.size},
         };
+        for (uint32_t name = tags; name < texts; name += 2)
+            changes->has_receipt |= strcmp(references[name], RECEIPT_HEADER) == 0;
         references += texts;
         changes->is_repair &= *PQgetvalue(result, row, ROW_IS_REPAIR) != 0;
     }
@@ -100,6 +102,7 @@ void outbox_changes_close(struct outbox_changes *changes)
     bytes_free(changes->references);
     changes->references = NULL;
     changes->count = 0;
+    changes->has_receipt = false;
 }
 
 struct span outbox_changes_id_of(const struct ca_row *row)

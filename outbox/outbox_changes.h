@@ -7,6 +7,7 @@
 struct outbox_changes {
     struct ca_change at[BATCH_ROWS_MAX];
     uint32_t count;
+    bool has_receipt;
     bool is_repair;     /* all rows are from the repair of a published table */
     struct bytes texts; /* the NUL-terminated strings of all changes */
     /* Pointers into `texts`. For each change, the tags are followed by the header names and

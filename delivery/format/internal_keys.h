@@ -4,13 +4,15 @@
 
 #include "common/text.h"
 #include "delivery/format/release_plan.h"
+#include "protocol/tables/table_sources.h"
 
 #define ENROLL_ROOT ".enroll/"
 
 static inline bool internal_keys_has(struct span key)
 {
     return span_starts_with(key, SPAN_TEXT(ENROLL_ROOT)) ||
-           span_starts_with(key, SPAN_TEXT(RELEASE_ROOT));
+           span_starts_with(key, SPAN_TEXT(RELEASE_ROOT)) ||
+           span_starts_with(key, SPAN_TEXT(TABLE_SOURCE_PREFIX));
 }
 
 /* Returns true if the watcher of `prefix`, which may be NULL, is a signer (`authority serve`). */

@@ -170,7 +170,8 @@ DECLARE
 BEGIN
     FOR held IN SELECT grantee::regrole, is_grantable FROM pg_proc, aclexplode(proacl)
             WHERE oid = former AND grantee NOT IN (0, proowner) LOOP
-        EXECUTE format('GRANT EXECUTE ON FUNCTION changeagent.place_order, changeagent.read_order TO %s %s',
+        EXECUTE format('GRANT EXECUTE ON FUNCTION changeagent.place_order, changeagent.read_order, '
+                       'changeagent.note_successor TO %s %s',
                        held.grantee, CASE WHEN held.is_grantable THEN 'WITH GRANT OPTION' END);
     END LOOP;
     DROP FUNCTION IF EXISTS changeagent.reserve, changeagent.resend, changeagent.lock_relays,

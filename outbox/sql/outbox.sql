@@ -156,6 +156,7 @@ CREATE TABLE IF NOT EXISTS changeagent.relay (
     unfinished xid8 NOT NULL DEFAULT '0'
 );
 INSERT INTO changeagent.relay DEFAULT VALUES ON CONFLICT DO NOTHING;
+COMMENT ON TABLE changeagent.relay IS 'changeagent @VERSION@';  -- a node replaces only an older schema
 
 -- `sent` is the cursor of the last put whose rows were deleted. If `lost` is not null, a restore or
 -- failover of the cluster may have lost the changes after that id. The operator clears it.

@@ -107,7 +107,7 @@ BEGIN
             UPDATE changeagent.tracked SET asked_for = NULL WHERE pattern = t.pattern;
         ELSIF changeagent.refresh_reals(t.pattern, may_wait) THEN
             may_wait := false;
-            PERFORM changeagent.repair(t.pattern);
+            PERFORM changeagent.repair(t.pattern, delete => 0);
         ELSE
             RAISE WARNING 'the table % is in use or has another owner, so its whole numbers still count as integers', t.rel
                 USING HINT = 'Run this again, or call changeagent.publish for it, which waits for its lock.';

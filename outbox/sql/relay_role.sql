@@ -13,7 +13,7 @@ BEGIN
         UNION ALL SELECT 'TABLE', 'changeagent.relay', unnest('{SELECT,INSERT,UPDATE}'::text[])
         UNION ALL SELECT 'TABLE', 'changeagent.tables', 'SELECT'
         UNION ALL SELECT 'FUNCTION', 'changeagent.' ||
-            unnest('{digests,place_order,read_order,begin_comparison,end_comparison}'::text[]), 'EXECUTE'
+            unnest('{digests,place_order,read_order,begin_comparison,end_comparison,note_successor}'::text[]), 'EXECUTE'
     LOOP
         BEGIN
             EXECUTE format('GRANT %s ON %s %s TO %s', privilege, kind, object, relay);

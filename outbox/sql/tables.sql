@@ -101,7 +101,7 @@ SELECT pattern, rel, table_name, key, tag, columns, examined.primary_key, backfi
              THEN 'refused: untracked migration: its trigger does not know which columns can have fractions; call '
                   'changeagent.publish again'
          WHEN asked_at IS NOT NULL THEN outcome END AS repair,
-    asked_at, may_delete, repairs_itself, equal_history
+    asked_at, may_delete, repairs_itself, CASE WHEN equal_history = server THEN 'superseded' END AS equal_history
 FROM (TABLE changeagent.published UNION ALL SELECT (definition).* FROM changeagent.unlisted) AS p
 LEFT JOIN (SELECT trigger, (min(rel) FILTER (WHERE is_root))::regclass AS rel,
                bool_and(tgenabled IN ('A', 'O')) AS is_enabled, count(*) FILTER (WHERE is_root),
@@ -157,7 +157,8 @@ LATERAL (SELECT *,
                  'ENABLE ALWAYS TRIGGER %2$I, ENABLE ALWAYS TRIGGER %2$s_truncate', rel, p.trigger COLLATE "default")
         END AS stopped,
         CASE WHEN columns IS NULL THEN split_part(equal_in, '/', 1) = server
-             ELSE equal_in = identity AND count = 2 AND is_enabled AND is_logged END IS TRUE AS repairs_itself,
+             ELSE equal_in = identity AND count = 2 AND is_enabled AND is_logged END IS TRUE
+            AND equal_history IS DISTINCT FROM server AS repairs_itself,
         (SELECT t FROM changeagent.tracked AS t WHERE t.pattern = p.pattern AND new_columns IS NOT NULL) AS noted
     FROM concat(server, '/', rel::oid) AS identity OFFSET 0) AS facts,
     changeagent.migrated(noted, key, tag, columns, rel, identity) OFFSET 0) AS hashed OFFSET 0) AS state;

@@ -179,7 +179,7 @@ BEGIN
         ELSIF t.republishes THEN
             PERFORM changeagent.publish(t.rel, t.wanted_key, t.wanted_columns, t.wanted_tag);
         END IF;
-        PERFORM changeagent.repair(name) WHERE wanted.asked_for IS DISTINCT FROM (t.stored).asked_for;
+        PERFORM changeagent.repair(name, delete => 0) WHERE wanted.asked_for IS DISTINCT FROM (t.stored).asked_for;
         UPDATE changeagent.tracked SET hidden = wanted.hidden, dropped = wanted.dropped, numbered = wanted.numbered,
             numbered_in = wanted.numbered_in, asked_for = wanted.asked_for, failed_fingerprint = NULL
         WHERE pattern = name;

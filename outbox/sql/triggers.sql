@@ -19,7 +19,7 @@ CREATE TABLE IF NOT EXISTS changeagent.published (
     compared_history     text
 );
 
--- The first two say where a comparison has found the table equal to the log; see end_comparison. The
+-- The first two say which run of the database was found equal to the log, and which has a successor. The
 -- others are the last call of changeagent.repair, whose `outcome` is null until the relay has answered.
 DO $$
 BEGIN  -- see the locks in outbox.sql
@@ -27,7 +27,7 @@ BEGIN  -- see the locks in outbox.sql
                    AND attname = 'outcome') THEN
         ALTER TABLE changeagent.published
             ADD COLUMN IF NOT EXISTS equal_in text,  -- the run of the database, a slash, and the table's oid
-            ADD COLUMN IF NOT EXISTS equal_history text,
+            ADD COLUMN IF NOT EXISTS equal_history text,  -- see note_successor; a rename would stop logical subscribers
             ADD COLUMN IF NOT EXISTS asked_at timestamptz,
             ADD COLUMN IF NOT EXISTS may_delete bigint,
             ADD COLUMN IF NOT EXISTS outcome text;

@@ -41,6 +41,12 @@ MUST_USE enum err comparison_store(const struct comparison *comparison,
 void comparison_note_result(const struct comparison *comparison, struct published_table *table,
                             enum err err);
 
+/* Fails with ERR_HISTORY unless the comparison has read this history. */
+enum err comparison_check_history(const struct comparison *comparison, uint64_t history);
+
+/* Fails with ERR_CONFIG if `sent` of changeagent.relay is of another cluster than `head`. */
+enum err comparison_check_cluster(struct table_io *io, const char *sent, const struct cursor *head);
+
 /* Waits until the outbox has no row up to this id. */
 MUST_USE enum err comparison_wait_for_relay(struct table_io *io, uint64_t id);
 

@@ -9,7 +9,7 @@
 void repair_request_plan(const struct repair_request *request, uint64_t history, bool backfills,
                          struct repair_plan *plan)
 {
-    if (request->repairs_itself && request->equal_history == history)
+    if (request->repairs_itself && request->source_history == history)
         plan->mode = REPAIR_ALL;
     else
         plan->mode = backfills ? REPAIR_MISSING : REPAIR_NOTHING;
@@ -17,8 +17,8 @@ void repair_request_plan(const struct repair_request *request, uint64_t history,
         plan->deletions_max = request->deletions_max;
 }
 
-void repair_request_answer(const struct repair_plan *plan, enum repair_step step,
-                           char outcome[REPAIR_OUTCOME_MAX])
+void repair_request_answer(const struct repair_request *request, const struct repair_plan *plan,
+                           enum repair_step step, char outcome[REPAIR_OUTCOME_MAX])
 {
     uint64_t differences = repair_plan_differences(plan);
     if (step == REPAIR_STEP_GUARDED)
@@ -30,6 +30,13 @@ void repair_request_answer(const struct repair_plan *plan, enum repair_step step
         snprintf(outcome, REPAIR_OUTCOME_MAX,
                  "failed: the relay's certificate may not write these keys and tags; sign one that "
                  "may, and run changeagent-outbox --repair");
+    else if (step == REPAIR_STEP_DONE && request->lacks_right &&
+             differences > plan->counts[DIFFERENCE_UNFIT])
+        snprintf(
+            outcome, REPAIR_OUTCOME_MAX,
+            "failed: the relay's certificate needs --read-keys and --write-keys for .outbox/ and "
+            "the first word of the pattern, as in .outbox/shop/; sign one, and run "
+            "changeagent-outbox --repair");
     else if (step == REPAIR_STEP_DONE && plan->mode != REPAIR_ALL &&
              differences > plan->counts[DIFFERENCE_UNFIT])
         snprintf(

@@ -5,6 +5,7 @@
 #include "common/progress.h"
 #include "common/text.h"
 #include "outbox/tables/repair.h"
+#include "outbox/tables/sources.h"
 
 #include <inttypes.h>
 
@@ -146,6 +147,14 @@ static enum verdict conclude(const struct published_table *table)
     return repair_plan_differences(&table->plan) > 0 ? VERDICT_DIFFERENT : VERDICT_EQUAL;
 }
 
+/* The relay takes a stored verdict for a sign that it has dealt with this run and history. */
+static bool is_news_to_relay(const struct published_table *table)
+{
+    if (table->source_id == 0)
+        return table->compared_in != 0 && !table->facts.was_compared;
+    return table->facts.is_new_run && strcmp(table->source.run, table->facts.own.run) != 0;
+}
+
 int table_command_run(const struct table_command *command, const struct outbox_options *options)
 {
     SCOPED(table_io) io = {.options = options, .on_step = show_step};
@@ -159,11 +168,15 @@ int table_command_run(const struct table_command *command, const struct outbox_o
         count += is_named(command, &tables.at[i]);
         tables.at[i].is_selected = is_named(command, &tables.at[i]) && *tables.at[i].broken == '\0';
         tables.at[i].plan = command->plan;
+        tables.at[i].writes_source = tables.at[i].takes_over = command->plan.mode == REPAIR_ALL;
     }
     if (count == 0)
         return (int)print_failure(subject,
                                   "this database publishes no such table; check --postgres, "
                                   "and see the view changeagent.tables, which --schema creates");
+    (void)!sources_read(&io, &tables); /* if it fails, so does the comparison */
+    for (struct published_table *table = tables.at; table < tables.at + tables.count; table++)
+        table->leaves_verdict = !table->takes_over && is_news_to_relay(table);
     repair_run(&io, &tables, print_result);
     for (uint32_t i = 0; i < tables.count; i++)
         if (is_named(command, &tables.at[i]))

@@ -10,6 +10,10 @@
 
 #define RELAY_REPORTS_PREFIX ".outbox/"
 
+/* The flag of a report that says that committed rows do not reach the log. It is CA_REPORT_TRYING,
+ * which has no other meaning for a relay. */
+enum { RELAY_REPORTS_LATE = 32 };
+
 /* Each change that a relay writes has this header, with the id of its row in the outbox. */
 #define OUTBOX_HEADER "outbox-id"
 

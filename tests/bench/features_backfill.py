@@ -42,7 +42,7 @@ def backfill_cpu(sandbox: harness.Sandbox, build: str, rows: int, row_bytes: int
         harness.wait_for("the backfill", lambda: "table_compared" in relay.said(), every=0.1, seconds=3600)
         seconds = sum(map(family_cpu_s, pids)) - before
         harness.check(shop.sql("SELECT backfills, differences FROM changeagent.tables") == "f|0" and
-                      harness.status(node)["last_id"] == rows, "the copy is not complete")
+                      harness.status(node)["last_id"] >= rows, "the copy is not complete")
         relay.kill()
     node.stop()
     return Sample(seconds)

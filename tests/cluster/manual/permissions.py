@@ -50,8 +50,10 @@ def test_the_installed_relay_may_write_the_tag_that_the_manual_suggests(sandbox)
     node.run("outbox", "put", "shop/acme/price/7", "{}", "--tag", tag.format(tenant="acme"))
 
 
-def test_the_relay_of_the_tutorial_sees_only_its_path(sandbox):
-    node = node_with(sandbox, "docs/tables-tutorial.md", "client outbox")
+def test_the_relay_of_published_tables_sees_only_its_path(sandbox):
+    node = node_with(sandbox, "docs/postgresql.md", "client outbox")
+    node.run("outbox", "put", ".outbox/shop/*", "source")
+    check_denied(node, "outbox", "put", ".outbox/other/*", "source")
     check_denied(node, "outbox", "put", "nginx/site.conf", "new")
     check_denied(node, "outbox", "watch", "nginx/", "--once")
 

@@ -1,4 +1,4 @@
-"""The commands of docs/postgresql.md and README.md, as printed, with credentials and ordinary roles."""
+"""The commands of docs/postgresql.md, as printed, with credentials and ordinary roles."""
 import os
 
 from kit.commands import execute
@@ -22,7 +22,7 @@ def place_of(sandbox, shop, nodes):
 
 def test_a_table_is_published_repaired_and_compared(sandbox):
     _, nodes = start_keyed_nodes(sandbox, 3)
-    compare, = blocks(PAGE, "sh")
+    compare, = (block for block in blocks(PAGE, "sh") if "--compare" in block)
     with Shop() as shop:
         place = place_of(sandbox, shop, nodes)
         execute("sh", "-ec", SIGNING, code=0, **place)
@@ -50,9 +50,9 @@ def test_a_null_argument_is_named():
             check("null" in error.splitlines()[0] and "HINT" in error, error)
 
 
-def test_the_readme_publishes_a_table(sandbox):
+def test_a_separate_relay_publishes_a_table(sandbox):
     _, nodes = start_keyed_nodes(sandbox, 1)
-    commands, = (block for block in blocks("README.md", "sh") if "changeagent.publish" in block)
+    commands, = (block for block in blocks(PAGE, "sh") if "changeagent.publish" in block)
     with Shop() as shop:
         place = place_of(sandbox, shop, nodes)
         shop.sql("DROP SCHEMA changeagent CASCADE")
@@ -65,3 +65,12 @@ def test_the_readme_publishes_a_table(sandbox):
                 execute("sh", "-ec", line, code=0, **place)
         row = shop.sql("SELECT id, eur FROM price WHERE tenant = 'acme'")
         wait_for("the row of acme", lambda: execute("sh", "-c", query, **place).stdout == row + "\n", every=0.1)
+
+
+def test_the_recipes_publish_a_joined_tenant_and_an_event():
+    with Shop() as shop:
+        shop.own(recipe(PAGE, "TABLE invoice") + recipe(PAGE, "announce_invoice") +
+                 "INSERT INTO invoice VALUES (1, 'a'); INSERT INTO line VALUES (2, 1, 'a');"
+                 "UPDATE invoice SET tenant = 'b'")
+        rows = shop.sql("SELECT coalesce(key, data), delete FROM changeagent.outbox ORDER BY id").splitlines()
+        check(rows == ['{"created" : 1}|f', "shop/a/line/2|f", "shop/a/line/2|t", "shop/b/line/2|f"], rows)

@@ -11,7 +11,8 @@ from kit.validators import Validator, set_validator
 ORDER = "SELECT id FROM changeagent.tables, changeagent.place_order(pattern, fingerprint, %s);"
 RANGE = ORDER % "'{}', NULL, NULL, '', 1000"
 FIRST_KEY = ORDER % "'{shop/t1/price/1}', '{NULL}', false, NULL, NULL"
-NO_BACKFILL = "UPDATE changeagent.published SET backfills = false;"
+# The relay can then neither backfill nor refill, because it cannot read its list of tables.
+NO_BACKFILL = "ALTER VIEW changeagent.tables RENAME backfills TO absent;"
 NO_COMPARISON = "--compare-every", "0"
 DROPPED = "SELECT dropped, drop_error FROM changeagent.relay"
 

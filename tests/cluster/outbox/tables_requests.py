@@ -123,18 +123,16 @@ def test_a_tracked_migration_of_an_older_database_overwrites_nothing(published, 
     check_prices(shop, node, columns="id, tenant, eur, note")
 
 
-def test_a_restored_cluster_needs_an_equal_comparison_first(sandbox, published):
+def test_a_migration_needs_no_person_after_a_restore_of_the_cluster(sandbox, published):
     (node, shop, relay), saved = published, sandbox.dir + "/backup"
     backup(node, saved)
+    shop.own(LATER_WRITES + "DELETE FROM price WHERE id = 2")
+    shop.wait_empty()
     relay.kill()
     restore_in_place(sandbox, node, saved)
+    shop.run([node], "--compare", code=DIFFERENT)
     shop.own(MIGRATION)
     relay.start()
-    check(shop.answer().startswith("refused:") and len(changes_of(node)) == 20, shop.answer())
-    check_refused(shop, node, REPAIR % 0)
-    shop.own("ALTER TABLE price RENAME amount TO eur;" + PUBLISH)
-    shop.wait_proof()
-    shop.own(MIGRATION)
     check(shop.answer() == "", shop.answer())
     check_prices(shop, node, columns=MIGRATED)
 

@@ -297,9 +297,9 @@ def test_forced_row_level_security_stays_in_force(sandbox):
 def test_grant_relay_gives_the_listed_grants_to_exactly_the_named_role(sandbox):
     with Shop() as shop:
         shop.own(GRANTS.replace('"changeagent-outbox"', "app").replace("reserve", "place_order")
-                 .replace("resend", "read_order"))
+                 .replace("resend", "read_order, changeagent.note_successor"))
         listed, public = shop.sql(HELD % "app"), shop.sql(HELD % "public")
-        check(len(listed.splitlines()) == 12, listed)
+        check(len(listed.splitlines()) == 13, listed)
         for name in "Relay", "relay", "a.b@c d", "10", "-", "PUBLIC", "current_user", 'x"; --%s\'', "ü":
             shop.sql('CREATE ROLE "%s"' % name.replace('"', '""'))
             check(shop.sql(HELD % name) == "", name + " has the grants of another role")

@@ -131,6 +131,7 @@ class Judge:
                              consistency="linearizable")
             changes += page["changes"]
             self.since = changes[-1]["id"] if changes else self.since
+        changes = [change for change in changes if not change["key"].startswith(".outbox/")]
         for change, following in zip(changes, changes[1:] + [{}]):
             self.take(change, following)
         for name in "price", "item":

@@ -7,13 +7,13 @@ static enum repair_step step_after(const struct repair_request *request, uint64_
 {
     repair_request_plan(request, history, false, plan);
     enum repair_step step = repair_plan_after_comparison(plan);
-    repair_request_answer(plan, step, outcome);
+    repair_request_answer(request, plan, step, outcome);
     return step;
 }
 
 TEST(a_restore_of_the_cluster_between_two_rounds_ends_the_repair)
 {
-    const struct repair_request request = {.repairs_itself = true, .equal_history = 7};
+    const struct repair_request request = {.repairs_itself = true, .source_history = 7};
     struct repair_plan plan = {.counts[DIFFERENCE_CHANGED] = 5};
     char outcome[REPAIR_OUTCOME_MAX] = "";
     CHECK(step_after(&request, 7, &plan, outcome) == REPAIR_STEP_WRITE && outcome[0] == '\0');
@@ -24,7 +24,7 @@ TEST(a_restore_of_the_cluster_between_two_rounds_ends_the_repair)
 TEST(a_later_round_deletes_no_more_keys_than_the_first_has_found)
 {
     const struct repair_request request = {
-        .repairs_itself = true, .equal_history = 7, .deletions_max = 100};
+        .repairs_itself = true, .source_history = 7, .deletions_max = 100};
     struct repair_plan plan = {.counts[DIFFERENCE_EXTRA] = 5};
     char outcome[REPAIR_OUTCOME_MAX] = "";
     CHECK(step_after(&request, 7, &plan, outcome) == REPAIR_STEP_WRITE);
