@@ -4,6 +4,7 @@
 #include "common/curl_protocols.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/text.h"
 
 enum {
     FILE_MS = 2000,
@@ -42,12 +43,17 @@ static void log_keys(const char *location, const json_t *keys)
     log_info("key_set_read", kv_text("jwks", location), kv_u64("keys", usable));
 }
 
+static bool is_secret(const struct key_set *set)
+{
+    return span_starts_with(bytes_span(&set->location), SPAN_TEXT(TOKEN_SECRET));
+}
+
 /* Takes the result of a read: `set->text`, unless there is a `failure`. */
 static void finish(struct key_set *set, const char *failure)
 {
     uint64_t now_ms = clock_now_ms();
     json_t *keys = failure ? NULL : jwt_read_keys(bytes_span(&set->text), set->is_url, &failure);
-    const char *location = (const char *)set->location.data;
+    const char *location = is_secret(set) ? "secret" : (const char *)set->location.data;
     bool keeps = keys != NULL ? json_equal(keys, set->keys) : set->is_url && set->keys != NULL;
     if (keys == NULL && !set->has_failed)
         log_error("key_set_unreadable", kv_text("jwks", location), kv_text("reason", failure),
@@ -72,6 +78,15 @@ static void read_file(struct key_set *set)
     enum err err = file_read((const char *)set->location.data, JWT_KEY_SET_BYTES_MAX, FILE_NO_WAIT,
                              &set->text, &reason);
     finish(set, err == ERR_NONE ? NULL : reason);
+}
+
+static void read_secret(struct key_set *set)
+{
+    bytes_append_span(&set->text, SPAN_TEXT("{\"keys\":[{\"kty\":\"oct\",\"k\":\""));
+    base64url_encode(SPAN_TEXT((const char *)set->location.data + strlen(TOKEN_SECRET)),
+                     &set->text);
+    bytes_append_span(&set->text, SPAN_TEXT("\"}]}"));
+    finish(set, NULL);
 }
 
 /* ---- URLs ------------------------------------------------------------------------------------ */
@@ -193,7 +208,9 @@ static void remove_unused(struct key_sets *sets)
 static void read_if_due(struct key_sets *sets, struct key_set *set, uint64_t now_ms)
 {
     bool is_due = set->due_ms <= now_ms || (set->misses_key && set->miss_due_ms <= now_ms);
-    if (is_due && !set->is_url)
+    if (is_due && is_secret(set))
+        read_secret(set);
+    else if (is_due && !set->is_url)
         read_file(set);
     else if (is_due && set->transfer == NULL)
         begin_fetch(sets, set);

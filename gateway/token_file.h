@@ -32,4 +32,7 @@ void token_file_check(struct token_file *file, struct gateway *gateway);
  * this several times a second. */
 void token_file_update_keys(struct token_file *file, struct gateway *gateway);
 
+/* Creates an empty file for this user, unless it exists. On failure, sets errno. */
+bool token_file_create(const char *path);
+
 #endif

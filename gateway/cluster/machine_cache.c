@@ -2,6 +2,8 @@
 
 #include "common/clock.h"
 #include "gateway/cluster/cluster_summary.h"
+#include "protocol/tables/relay_reports.h"
+#include "protocol/tables/table_sources.h"
 
 enum {
     AGE_MAX_MS = 15000,
@@ -20,7 +22,26 @@ static void release(struct machine_snapshot *snapshot)
     if (snapshot == NULL || __atomic_sub_fetch(&snapshot->users, 1, __ATOMIC_ACQ_REL) > 0)
         return;
     machine_list_close(&snapshot->list);
+    bytes_close(&snapshot->late_databases);
     bytes_free(snapshot);
+}
+
+/* A cluster that has just started calls nobody silent, but its rows are as old as its outage. */
+static bool is_late(const struct machine_list *list, const struct ca_consumer_info *relay)
+{
+    return (relay->flags & RELAY_REPORTS_LATE) != 0 ||
+           machine_list_relay_state(list, relay) == MACHINE_SILENT ||
+           (list->presence.is_starting && (relay->flags & CA_REPORT_PRESENCE) != 0 &&
+            presence_map_find(&list->presence, relay->name).age_ms == UINT64_MAX);
+}
+
+static void find_late_relays(struct machine_snapshot *snapshot)
+{
+    const struct ca_consumer_page *all = &snapshot->list.consumers.list.all;
+    for (const struct ca_consumer_info *info = all->at; info < all->at + all->count; info++)
+        if (relay_reports_has_prefix(info->prefix) && info->detail != NULL &&
+            strlen(info->detail) == DATABASE_IDENTITY_SIZE && is_late(&snapshot->list, info))
+            bytes_append(&snapshot->late_databases, info->detail, DATABASE_IDENTITY_SIZE);
 }
 
 static struct machine_snapshot *read_snapshot(struct cluster_handle *handle)
@@ -32,8 +53,10 @@ static struct machine_snapshot *read_snapshot(struct cluster_handle *handle)
     snapshot->users = 1;
     snapshot->list.checks_relays = true;
     enum ca_code code = machine_list_read(&snapshot->list, ca);
-    if (code == CA_OK)
+    if (code == CA_OK) {
+        find_late_relays(snapshot);
         return snapshot;
+    }
     machine_list_close(&snapshot->list);
     if (cluster_summary_is_acceptable(ca, code))
         return snapshot;
@@ -50,7 +73,8 @@ static void wait_until(struct machine_cache *cache, uint64_t until_ms)
 
 static bool is_resting(const struct machine_cache *cache)
 {
-    return cache->wanted_ms == 0 || clock_now_ms() > cache->wanted_ms + REST_MS;
+    uint64_t used_ms = max_u64(cache->wanted_ms, cache->peeked_ms);
+    return used_ms == 0 || clock_now_ms() > used_ms + REST_MS;
 }
 
 /* Returns when the next read is due. After a slow read, the next read begins early enough to finish
@@ -59,7 +83,9 @@ static uint64_t due_ms(const struct machine_cache *cache)
 {
     bool is_small =
         cache->newest == NULL || cache->newest->list.consumers.list.all.count <= SMALL_LIST;
-    bool was_used = cache->wanted_ms >= cache->began_ms;
+    bool has_stale_pages = cache->newest == NULL || cache->newest->late_databases.size > 0;
+    bool was_used = (has_stale_pages ? max_u64(cache->wanted_ms, cache->peeked_ms)
+                                     : cache->wanted_ms) >= cache->began_ms;
     uint64_t spare_ms = sub_or_zero(AGE_MAX_MS, 3 * (cache->ended_ms - cache->began_ms));
     uint64_t pause_ms = is_small && was_used ? 0 : min_u64(spare_ms, REFRESH_MS);
     return cache->ended_ms + max_u64(pause_ms, QUICK_REFRESH_MS);
@@ -138,6 +164,32 @@ const struct machine_list *machine_cache_acquire(struct machine_cache *cache)
         __atomic_add_fetch(&snapshot->users, 1, __ATOMIC_RELAXED);
     pthread_mutex_unlock(&cache->lock);
     return snapshot != NULL ? &snapshot->list : NULL;
+}
+
+void machine_cache_wake(struct machine_cache *cache)
+{
+    pthread_mutex_lock(&cache->lock);
+    bool rests = is_resting(cache);
+    pthread_mutex_unlock(&cache->lock);
+    if (rests)
+        machine_cache_release(machine_cache_acquire(cache));
+}
+
+bool machine_cache_has_late_relay(struct machine_cache *cache, struct span identities)
+{
+    if (identities.size == 0)
+        return false;
+    pthread_mutex_lock(&cache->lock);
+    if (is_resting(cache))
+        pthread_cond_broadcast(&cache->has_changed);
+    cache->peeked_ms = clock_now_ms();
+    bool has = cache->newest == NULL;
+    const struct bytes *late = cache->newest != NULL ? &cache->newest->late_databases : NULL;
+    for (size_t at = 0; late != NULL && at < late->size; at += DATABASE_IDENTITY_SIZE)
+        has |= memmem(identities.data, identities.size, late->data + at, DATABASE_IDENTITY_SIZE) !=
+               NULL;
+    pthread_mutex_unlock(&cache->lock);
+    return has;
 }
 
 /* The cast is valid because `list` is the first member of struct machine_snapshot. */

@@ -30,6 +30,9 @@ enum follow_page follow_stream_send_from(struct http_request *request, struct re
                                          const struct follow_id *id, bool resets,
                                          struct ca_error *error);
 
+/* The copy is stale while the relay of one of these databases is late (machine_cache.h). */
+void follow_stream_set_databases(struct http_request *request, struct span identities);
+
 /* `text` must need no escaping in JSON. */
 void follow_stream_warn(struct http_request *request, const char *text);
 

@@ -4,7 +4,7 @@
 
 #include "common/bytes.h"
 
-enum { HTTP_HEADERS_KNOWN = 24 };
+enum { HTTP_HEADERS_KNOWN = 25 };
 
 /* A zeroed struct is empty. */
 struct http_headers {

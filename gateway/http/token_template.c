@@ -206,6 +206,18 @@ bool token_template_has_url(const struct token_template *template)
     return span_starts_with(bytes_span(&template->location), SPAN_TEXT("https://"));
 }
 
+bool token_template_has_claims_of(const struct token_template *template,
+                                  const struct token_template *other)
+{
+    for (struct span wanted = bytes_span(&other->claims); wanted.size > 0;) {
+        struct span claim = span_take_until(&wanted, ' '), own = bytes_span(&template->claims);
+        while (!span_equal(span_take_until(&own, ' '), claim))
+            if (own.size == 0)
+                return false;
+    }
+    return true;
+}
+
 /* ---- claims ---------------------------------------------------------------------------------- */
 
 /* Returns an empty span unless the claim is a string or an integer. */

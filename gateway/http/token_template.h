@@ -10,6 +10,9 @@
 
 #include "gateway/http/jwt.h"
 
+/* With jwks=secret:TEXT, that text is the only key, and is for HS256. */
+#define TOKEN_SECRET "secret:"
+
 enum { TEMPLATES_MAX = 256, SIGNED_NAME_MAX = 128, REPORT_AS_MAX = 128 };
 
 struct token_template {
@@ -41,6 +44,10 @@ const char *token_template_open(struct token_template *template, struct span lin
 void token_template_close(struct token_template *template);
 
 bool token_template_has_url(const struct token_template *template);
+
+/* Returns true if every token that has the claims of `template` also has those of `other`. */
+bool token_template_has_claims_of(const struct token_template *template,
+                                  const struct token_template *other);
 
 /* Returns how many of the line's claims a token lacks. Unless that is 0, `first` is set to the
  * first of them, as NAME=VALUE. */

@@ -69,7 +69,7 @@ class Setup:
             self.node = start_replica(self.link, cluster, self.leader, programs)
             wait_last_id(self.node, last, harness.PATIENCE_S)
         self.issuer = Issuer(sandbox) if row.has_tokens else None
-        grants = "--read", "*", "--report-as", "w", "--claim", "sub=w"
+        grants = "--read", "*", "--report-as", "w", "--claim", "sub=w", *["--history"] * (checkout == Path(ROOT))
         flags = token_flags(sandbox, self.issuer.line("app/w", *grants)) if self.issuer else []
         self.url = Gateway(sandbox, [self.node], "--plain=yes", *flags, programs=programs,
                            listen=(self.link.far if row.is_at_replica else self.link.near) + ":0",

@@ -19,7 +19,7 @@ from kit.harness import check, wait_for
 from kit.issuer import Issuer, Key, bearer, encode, openssl
 
 TENANT = ("app/{tenant}", "--read", "shop/{tenant}/*", "--write", "shop/{tenant}/*", "--read-keys", "shop/{tenant}/",
-          "--report-as", "gateway.app.{tenant}")
+          "--report-as", "gateway.app.{tenant}", "--history")
 
 
 def start(sandbox, *lines):
