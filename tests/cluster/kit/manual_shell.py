@@ -42,7 +42,8 @@ class Shell:
             raise Skipped("only root creates namespaces")
         self.dir, self.count = sandbox.dir, 0
         os.mkdir(os.path.join(self.dir, "build"))
-        for name, target in ("build/bin", tool.BIN), ("client", ROOT + "/client"), ("scripts", ROOT + "/scripts"):
+        for name, target in ("build/bin", tool.BIN), ("client", ROOT + "/client"), ("scripts", ROOT + "/scripts"), \
+                ("docs", ROOT + "/docs"):
             os.symlink(target, os.path.join(self.dir, name))
         environment = {"PATH": "/usr/bin:/bin", "TMPDIR": self.dir, "PYTHONDONTWRITEBYTECODE": "1",
                        "CHANGEAGENT_BIN": tool.BIN}
