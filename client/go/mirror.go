@@ -3,6 +3,7 @@ package changeagent
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -48,7 +49,7 @@ func (m *Mirror) run(ctx context.Context, c *Client, options Options) {
 				pending, isReset = map[string]Change{}, false
 			}
 			event.Ack()
-		case event.Change.Key != "":
+		case event.Change.Key != "" && !isReceipt(event.Change.Key):
 			pending[event.Change.Key] = event.Change
 		}
 		return nil
@@ -120,4 +121,10 @@ func (m *Mirror) Err() error {
 	m.mutex.RLock()
 	defer m.mutex.RUnlock()
 	return m.err
+}
+
+// isReceipt reports whether the key is one of changeagent.receipt, for which only a page waits.
+func isReceipt(key string) bool {
+	_, rest, _ := strings.Cut(key, "/")
+	return strings.HasPrefix(rest, ".receipt/")
 }

@@ -86,6 +86,21 @@ mirror({url: query.get("url"), token, onRetry: error => say(`retry ${error.statu
   say(data ? `${data.id} ${typeof data.id} ${typeof data.small} ${typeof _ts}` : "shown");
 });
 """
+STATES = """
+const options = {url: query.get("url"), token, onRetry() {}}, receipts = new Receipts(), first = new AbortController();
+const tell = (name, rows, {changed, stale}) =>
+  say(`${name} ${[...rows.keys()].sort()} ${changed && [...changed]} ${stale}`);
+let start, same;
+await mirror({...options, signal: first.signal}, (rows, {id}) => (start = {rows, id}, first.abort()));
+say("stored");
+await new Promise(done => mirror({...options, signal: AbortSignal.timeout(60000)}, rows => rows.has("b") && done()));
+receipts.wait("app/.receipt/1").then(() => say(`receipt after ${[...same.keys()].sort()}`));
+receipts.wait("app/.receipt/2", AbortSignal.timeout(1)).catch(error => say(error.name));
+mirror({...options, start, receipts, inPlace: true, consumer: "page"}, (rows, state) => {
+  if ((same ??= rows) !== rows) throw new Error("another Map");
+  tell("shown", rows, state);
+}).catch(error => say(error.message));
+"""
 
 
 def start(sandbox, script):
@@ -163,3 +178,19 @@ def test_a_browser_mirror_outlasts_the_pages_of_a_proxy_and_keeps_integers_exact
         write(node, {"key": "wide", "tags": ["app"], "ctype": "application/json",
                      "data": '{"id": 1800000000000000001, "small": 9007199254740991}'})
         browser.wait_said("1800000000000000001 bigint number number")
+
+
+def test_a_browser_mirror_starts_from_a_stored_state_and_tells_what_has_changed(sandbox):
+    node, gateway, _, page = start(sandbox, STATES)
+    with Browser(sandbox, page) as browser:
+        browser.wait_said("stored")
+        write(node, keyed("b", "app"))
+        browser.wait_said("shown a,b b false")
+        check({"shown a undefined true", "TimeoutError"} <= set(browser.said()), browser.said())
+        write(node, keyed("c", "app"), keyed("app/.receipt/1", "app"))
+        browser.wait_said("receipt after a,b,c")
+        gateway.process.kill()
+        browser.wait_said("shown a,b,c  true")
+        gateway.process.wait()
+        gateway.start()
+        browser.wait_said("shown a,b,c  false")

@@ -54,10 +54,10 @@ def isolate_for_browser():
     isolate()
 
 
-def serve_page(script, token=str):
+def serve_page(script, token=str, page=None):
     """Serves a page that runs the script, with `mirror`, `token` and `say` defined. Returns its origin."""
-    page = """<!doctype html><meta charset="utf-8"><script type="module">
-        import { mirror } from "/changeagent.js";
+    page = page or """<!doctype html><meta charset="utf-8"><script type="module">
+        import { mirror, Receipts } from "/changeagent.js";
         const token = async () => (await fetch("/token")).text(), query = new URLSearchParams(location.search);
         const say = text => console.log(`<<${text}>>`);
         %s</script>""" % script

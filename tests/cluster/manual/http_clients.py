@@ -2,16 +2,15 @@
 import contextlib
 import os
 import signal
-import socket
 
 from kit.commands import execute
 from kit.files import directory_in, text_of, write_file
 from kit.harness import PATIENCE_S, ROOT, check, tool, wait_for
-from kit.http_clients import Browser, go_environment, isolate_for_browser
+from kit.http_clients import Browser, go_environment, isolate_for_browser, serve_page
+from kit.live import sign
 from kit.machine import isolate, need_program
 from kit.manual import blocks
 
-LOGIN = 'export const userOf = () => ({id: "ann", tenant: "acme"});'
 OBSERVER = """<script>
 new MutationObserver(() => console.log(`<<${[...document.querySelectorAll("td")].map(cell => cell.textContent)}>>`))
   .observe(document.querySelector("table"), {childList: true});
@@ -49,11 +48,6 @@ class Terminal(contextlib.AbstractContextManager):
         wait_for(text, lambda: check(shell.poll() is None, text_of(self.output)) or text in text_of(self.output))
 
 
-def is_listening(port):
-    with socket.socket() as line:
-        return line.connect_ex(("127.0.0.1", port)) == 0
-
-
 def test_the_page_for_go_and_java_leads_to_workers(sandbox):
     need_program("java")
     isolate()
@@ -69,17 +63,13 @@ def test_the_page_for_go_and_java_leads_to_workers(sandbox):
 
 def test_the_page_for_browsers_leads_to_a_live_table(sandbox):
     isolate_for_browser()
-    trust, put = blocks("docs/browser.md", "sh")
     with Terminal(sandbox, os.environ) as terminal:
-        os.symlink(ROOT, directory_in(sandbox, "home/node_modules") + "/changeagent")
-        write_file(terminal.home + "/login.mjs", LOGIN)
-        write_file(terminal.home + "/backend.mjs", *blocks("docs/browser.md", "js"))
-        write_file(terminal.home + "/index.html", blocks("docs/browser.md", "html")[0] + OBSERVER)
-        terminal.run(trust)
-        terminal.start("node backend.mjs")
-        wait_for("the backend", lambda: is_listening(8080))
-        with Browser(sandbox, "http://127.0.0.1:8080") as browser:
-            terminal.run(put.replace("acme", "other") + put)
+        terminal.run("changeagent-gateway --new-token 'app/{tenant}' --read 'shop/{tenant}/*' --tokens tokens >secret\n"
+                     "changeagent-gateway --tokens tokens --cors-origins '*' &")
+        secret, put = text_of(terminal.home + "/secret").strip(), "changeagent put shop/%s/lamp '%s' --tag shop/%s/x\n"
+        origin = serve_page("", lambda: sign(secret, tenant="acme"), blocks("docs/browser.md", "html")[0] + OBSERVER)
+        with Browser(sandbox, origin) as browser:
+            terminal.run(put % ("other", "{}", "other") + put % ("acme", '{"price": 30}', "acme"))
             browser.wait_said("shop/acme/lamp,30")
-            terminal.run(put.replace("30", '"<b>"'))
+            terminal.run(put % ("acme", '{"price": "<b>"}', "acme"))
             browser.wait_said("shop/acme/lamp,<b>")
