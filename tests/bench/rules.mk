@@ -63,6 +63,11 @@ $(FEATURE_TOOLS): %: %.o $(OUT)/libinternal.a
 bench-features: all node-library $(FEATURE_TOOLS)
 	@/usr/bin/python3 -B tests/bench/features.py $(FEATURES)
 
+# make bench-live     Measure a page's first load, its delay and the idle cost, beside 1.5.0. LIVE=--help lists the options. Needs root.
+.PHONY: bench-live
+bench-live: all node-library node-tools
+	@/usr/bin/python3 -B tests/bench/live.py $(LIVE)
+
 # make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
 $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 	$(LINK) $^ -lmicrohttpd -o $@
