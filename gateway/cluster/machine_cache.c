@@ -9,7 +9,7 @@ enum {
     AGE_MAX_MS = 15000,
     REFRESH_MS = 5000,
     /* The refresh interval if the list is small and has been requested since the last read
-     * began. */
+     * began, or if pages wait for a relay. */
     QUICK_REFRESH_MS = 1000,
     SMALL_LIST = 1000,
     REST_MS = 120000,
@@ -83,9 +83,9 @@ static uint64_t due_ms(const struct machine_cache *cache)
 {
     bool is_small =
         cache->newest == NULL || cache->newest->list.consumers.list.all.count <= SMALL_LIST;
-    bool has_stale_pages = cache->newest == NULL || cache->newest->late_databases.size > 0;
-    bool was_used = (has_stale_pages ? max_u64(cache->wanted_ms, cache->peeked_ms)
-                                     : cache->wanted_ms) >= cache->began_ms;
+    bool has_stale_pages =
+        cache->peeked_ms != 0 && (cache->newest == NULL || cache->newest->late_databases.size > 0);
+    bool was_used = cache->wanted_ms >= cache->began_ms || has_stale_pages;
     uint64_t spare_ms = sub_or_zero(AGE_MAX_MS, 3 * (cache->ended_ms - cache->began_ms));
     uint64_t pause_ms = is_small && was_used ? 0 : min_u64(spare_ms, REFRESH_MS);
     return cache->ended_ms + max_u64(pause_ms, QUICK_REFRESH_MS);
