@@ -19,8 +19,8 @@ async function startSite(world) {
     response.end(JSON.stringify({ keys: [pair.publicKey.export({ format: "jwk" })] })));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const output = await run(`${BIN}/changeagent-gateway`, "--new-token", "app/{tenant}", "--read-keys", "shop/{tenant}/",
-    "--write-keys", "shop/{tenant}/", "--jwks", `https://127.0.0.1:${server.address().port}/`, "--jwks-ca", cert,
-    "--claim", `iss=${ISSUER}`, "--claim", "aud=console");
+    "--write-keys", "shop/{tenant}/", "--history", "--jwks", `https://127.0.0.1:${server.address().port}/`,
+    "--jwks-ca", cert, "--claim", `iss=${ISSUER}`, "--claim", "aud=console");
   writeFileSync(`${world.dir}/tokens`, output.match(/^line for the file: (.*)/m)[1]);
   const { url } = await world.startGateway(...await world.startWithCredentials(), "--tokens", `${world.dir}/tokens`,
     "--tls-cert", cert, "--tls-key", key);

@@ -264,7 +264,7 @@ FIELDS = {
     **each("all_tags no_tags", lambda draw: draw.terms(0.4)),
     **each("list.now last reverse headers_only latest exact abort unordered settle put.consumer", among(True)),
     **each("keep_private list.current ignores_start can_defer passive knows_derived", among(True)),
-    **each("list.copy list.lost_tags for_tags outline digests", among(True)),
+    **each("list.copy list.lost_tags list.skips_old for_tags outline digests", among(True)),
     **each(" ".join("put." + flag for flag in TABLES), among(True)),
     "tags": lambda draw: draw.terms(),
     "limit": among(1, 2, 5, 1000),
