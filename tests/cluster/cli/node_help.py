@@ -8,7 +8,7 @@ from kit.files import read_text, write_file
 from kit.harness import ROOT, Sandbox, check
 
 # The supervisor passes these to its processes.
-INTERNAL = {"found", "probe", "backup_history", "asks_leader", "restarted", "node_endpoint"}
+INTERNAL = {"serves_tables", "found", "probe", "backup_history", "asks_leader", "restarted", "node_endpoint"}
 DAEMONS = "d -api -checkpointer -consensus -discovery -gateway -outbox -storage -validator".split()
 WITHOUT_VALUE = {"--version", "--check-config", "--once", "--schema"}
 NOT_IN_FILES = {"--config", "--compare", "--repair", "--delete"}

@@ -88,7 +88,7 @@ def test_one_of_the_two_replicas_on_the_consumers_page_ships(sandbox):
 
 def test_the_commands_of_the_readme_work_after_deletions_and_a_trim(sandbox):
     node = one_node(sandbox)
-    quick_start, = (block for block in blocks("README.md", "sh") if "changeagentd --data" in block)
+    quick_start, = (block for block in blocks("README.md", "sh") if "changeagent put" in block)
     lines = [line for line in quick_start.splitlines() if line.startswith("changeagent ")]
     check(len(lines) >= 6, "the quick start has moved")
     Lamps(node, "config").burst(100)
