@@ -27,7 +27,7 @@ from kit.retention import trim_with_noise
 KEYS = 3000
 ROWS, ORDERS = "shop/acme/rows", "shop/acme/orders"
 COPY, CHROMIUM, GO, JAVA = ("gateway.app.acme." + name for name in ("copy", "chromium", "go", "java"))
-TENANT = "app/{tenant}", "--read", "shop/{tenant}/*", "--report-as", "gateway.app.{tenant}"
+TENANT = "app/{tenant}", "--read", "shop/{tenant}/*", "--report-as", "gateway.app.{tenant}", "--history"
 PAGE = """
 mirror({url: query.get("url"), token, tags: ["%s"], consumer: "%s"}, rows => {
   const sum = [...rows].reduce((sum, [key, row]) => sum + (Number(key) + 1) * row.data, 0);
@@ -63,7 +63,7 @@ class Gate:
         with contextlib.suppress(OSError):
             before = b""
             while (data := source.recv(1 << 15)) and self.is_open.is_set():
-                target.sendall(data)
+                target.sendall(data.replace(b"gzip", b"none") if self.cuts_reset else data)  # to see the event
                 if self.cuts_reset and b"event: reset" in before:
                     self.close()
                     self.cuts_reset = False
