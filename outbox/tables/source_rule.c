@@ -12,7 +12,7 @@ static void claim(struct table_source *source, const struct source_facts *facts,
     *source = facts->own;
     source->history = history;
     if (facts->is_broken && history != facts->own.history)
-        source->need = TABLE_NEEDS_MENDING;
+        source->need = TABLE_NEEDS_FIX;
 }
 
 static enum source_step look_at_other(struct table_source *source, const struct source_facts *facts)
@@ -53,7 +53,7 @@ enum source_step source_rule_look(struct table_source *source, const struct sour
     }
     if (facts->is_trusted && strcmp(source->tags, own->tags) == 0 &&
         strcmp(source->database, own->database) == 0 &&
-        (is_complete || facts->is_broken == (source->need == TABLE_NEEDS_MENDING)))
+        (is_complete || facts->is_broken == (source->need == TABLE_NEEDS_FIX)))
         return SOURCE_KEEP;
     claim(source, facts,
           source->history); /* if that forgets a need for a repair, a comparison follows */

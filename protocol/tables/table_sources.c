@@ -6,9 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static const char *const needs[] = {[TABLE_NEEDS_RELAY] = "relay",
-                                    [TABLE_NEEDS_MENDING] = "mending",
-                                    [TABLE_NEEDS_REPAIR] = "repair"};
+static const char *const needs[] = {
+    [TABLE_NEEDS_RELAY] = "relay", [TABLE_NEEDS_FIX] = "fix", [TABLE_NEEDS_REPAIR] = "repair"};
 
 /* Copies a member that is a number, or a string. A relay writes none that needs an escape. */
 static bool read_member(struct span object, const char *wanted, char *text, size_t capacity)
@@ -90,8 +89,8 @@ void table_source_explain(const struct table_source *source, struct span key,
     else
         snprintf(text, TABLE_SOURCE_REASON_MAX,
                  "%s, or delete the key %.*s to serve what the log has",
-                 source->need == TABLE_NEEDS_MENDING
-                     ? "it is broken; mend it as the view changeagent.tables says"
+                 source->need == TABLE_NEEDS_FIX
+                     ? "it is broken; follow the advice in the view changeagent.tables"
                      : "a relay has yet to load it; if none is running, start one",
                  size, (const char *)key.data);
 }

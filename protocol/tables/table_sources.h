@@ -19,7 +19,7 @@
 enum { TABLE_SOURCE_TEXT_MAX = 512, TABLE_SOURCE_REASON_MAX = 448, DATABASE_IDENTITY_SIZE = 8 };
 
 /* What an incomplete table waits for. */
-enum table_need { TABLE_NEEDS_RELAY, TABLE_NEEDS_MENDING, TABLE_NEEDS_REPAIR };
+enum table_need { TABLE_NEEDS_RELAY, TABLE_NEEDS_FIX, TABLE_NEEDS_REPAIR };
 
 struct table_source {
     uint64_t history; /* in which the table was last complete, or 0 */
